@@ -6,14 +6,14 @@ use divan::{AllocProfiler, Bencher, counter::BytesCount};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium::protocol::api::ApiKey;
-use kafkarium::protocol::batch::Batch;
-use kafkarium::protocol::codec::{self, Request, RequestHeader, Response};
-use kafkarium::protocol::error::ErrorCode;
-use kafkarium::protocol::fetch::{FetchReply, FetchReplyPartition, FetchReplyTopic};
-use kafkarium::protocol::ids::TopicId;
-use kafkarium::protocol::records::BatchBuilder;
-use kafkarium::protocol::{schema, walk};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition, FetchReplyTopic};
+use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_protocol::{schema, walk};
 
 #[global_allocator]
 static ALLOCATOR: AllocProfiler = AllocProfiler::system();

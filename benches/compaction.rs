@@ -4,14 +4,14 @@
 //! `cargo bench --bench compaction [-- MEGABYTES]`; set `TMPDIR` to the disk that is to be measured.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-use kafkarium::cluster::store::{BrokerStore, StoreOptions, ignore_events};
-use kafkarium::engine::config::TopicConfig;
-use kafkarium::engine::io::{Ctx, LogRead, SequenceCounters};
-use kafkarium::engine::log::{CleaningProgress, PartitionLog};
-use kafkarium::engine::prng::Prng;
-use kafkarium::engine::time::{self, WallTime};
-use kafkarium::protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
-use kafkarium::protocol::records::{BatchBuilder, Compression};
+use kafkarium_engine::config::TopicConfig;
+use kafkarium_engine::io::{Ctx, LogRead, SequenceCounters};
+use kafkarium_engine::log::{CleaningProgress, PartitionLog};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::{self, WallTime};
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
+use kafkarium_protocol::records::{BatchBuilder, Compression};
+use kafkarium_storage::{BrokerStore, StoreOptions, ignore_events};
 use std::time::{Duration, Instant};
 
 const KEYS: usize = 10_000;

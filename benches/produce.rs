@@ -11,17 +11,17 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium::cluster::store::{BrokerStore, Durability, StoreEvent, StoreOptions};
-use kafkarium::engine::config::TopicConfig;
-use kafkarium::engine::io::{Ctx, LogRead, SequenceCounters};
-use kafkarium::engine::log::PartitionLog;
-use kafkarium::engine::prng::Prng;
-use kafkarium::engine::time::{Instant, WallTime};
-use kafkarium::protocol::api::ApiKey;
-use kafkarium::protocol::batch::Batch;
-use kafkarium::protocol::codec::{self, Request, RequestHeader, Response};
-use kafkarium::protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
-use kafkarium::protocol::records::{BatchBuilder, Compression};
+use kafkarium_engine::config::TopicConfig;
+use kafkarium_engine::io::{Ctx, LogRead, SequenceCounters};
+use kafkarium_engine::log::PartitionLog;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
+use kafkarium_protocol::records::{BatchBuilder, Compression};
+use kafkarium_storage::{BrokerStore, Durability, StoreEvent, StoreOptions};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 

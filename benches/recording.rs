@@ -6,8 +6,8 @@
 mod feed;
 
 use feed::SnapshotFeed;
-use kafkarium::common::picture::observation::recorder::{FRAME_INTERVAL_MS, Recorder};
-use kafkarium::common::picture::view::ViewRequest;
+use kafkarium_observer::observation::recorder::{FRAME_INTERVAL_MS, Recorder};
+use kafkarium_observer::view::ViewRequest;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering};
 use std::time::{Duration, Instant};

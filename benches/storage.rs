@@ -6,10 +6,10 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use bytes::Bytes;
-use kafkarium::cluster::store::{BrokerStore, Durability, MemoryStore, StoreEvent, StoreOptions};
-use kafkarium::engine::io::{LogRead, LogStore, StorageOp};
-use kafkarium::protocol::batch::{Batch, BatchHeader};
-use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
+use kafkarium_engine::io::{LogRead, LogStore, StorageOp};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
+use kafkarium_storage::{BrokerStore, Durability, MemoryStore, StoreEvent, StoreOptions};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

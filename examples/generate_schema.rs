@@ -16,7 +16,7 @@
 //! It refuses definitions that the walk has no notion of (a field that is tagged in some versions only, a null that
 //! ends) rather than write a table that is wrong.
 
-use kafkarium::protocol::api::ApiKey;
+use kafkarium_protocol::api::ApiKey;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -90,7 +90,7 @@ impl SchemaFile {
     fn render(&self, release: &str, role: &str) -> String {
         let SchemaFile { first_key, tables, arms } = self;
         format!(
-            "{}use crate::protocol::schema::FieldType::{{{}}};\nuse crate::protocol::schema::{{Field, Schema, field}};\n\n\
+            "{}use kafkarium_protocol::schema::FieldType::{{{}}};\nuse kafkarium_protocol::schema::{{Field, Schema, field}};\n\n\
              /// The shape of a key's {}, from {first_key} on.\npub(super) fn of(key: i16) -> Option<&'static Schema> {{\n\
              Some(match key {{\n{arms}_ => return None,\n}})\n}}\n\n{tables}",
             file_header(release, role),

@@ -20,12 +20,12 @@ use kafka_protocol::messages::offset_fetch_response::{
 };
 use kafka_protocol::messages::{self as m, BrokerId, GroupId};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium::client::metadata::topic_name;
-use kafkarium::protocol::api::ApiKey;
-use kafkarium::protocol::codec::{Request, Response, decode_request, encode_response};
-use kafkarium::protocol::consumer_protocol::encode_assignment;
-use kafkarium::protocol::frame::FrameSplitter;
-use kafkarium::protocol::versions::{FinalizedFeatures, api_versions_response};
+use kafkarium_client::metadata::topic_name;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Request, Response, decode_request, encode_response};
+use kafkarium_protocol::consumer_protocol::encode_assignment;
+use kafkarium_protocol::frame::FrameSplitter;
+use kafkarium_protocol::versions::{FinalizedFeatures, api_versions_response};
 use std::io;
 use std::net::Ipv4Addr;
 use std::sync::Arc;

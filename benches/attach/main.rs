@@ -9,15 +9,15 @@
 mod cluster;
 
 use cluster::ClusterSize;
-use kafkarium::cluster::hosts::attached::{AttachOptions, AttachedBackend, AttachedCluster};
-use kafkarium::common::admin::net::config::ConnectionConfig;
-use kafkarium::common::picture::view::{BrokerState, ClusterView, ConsoleBackend};
-use kafkarium::tui::commands;
-use kafkarium::tui::draw::draw;
-use kafkarium::tui::model::{Model, Screen};
-use kafkarium::tui::msg::Msg;
-use kafkarium::tui::theme::{Theme, ThemeName};
-use kafkarium::tui::update::update;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleBackend};
+use kafkarium_tui::commands;
+use kafkarium_tui::draw::draw;
+use kafkarium_tui::model::{Model, Screen};
+use kafkarium_tui::msg::Msg;
+use kafkarium_tui::theme::{Theme, ThemeName};
+use kafkarium_tui::update::update;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::io::{self, BufRead, BufReader, Write};

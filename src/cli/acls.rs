@@ -3,15 +3,15 @@
 //! The subcommands are those of the command language. In a terminal, `remove` first shows the ACLs and asks; in a
 //! script it does not.
 //!
-//! Not here: the requests (`common::admin::acls`).
+//! Not here: the requests (`kafkarium_admin::acls`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::remote_args::RemoteArgs;
-use crate::common::admin::acls;
-use crate::common::escape;
-use crate::common::language::access::AclChange;
-use crate::common::language::{self, AclCommand};
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
+use kafkarium_admin::acls;
+use kafkarium_command::AclCommand;
+use kafkarium_command::access::AclChange;
+use kafkarium_text::escape;
 use std::io::{self, BufRead, IsTerminal, Write};
 
 /// Arguments of `acls`.
@@ -64,7 +64,7 @@ impl AclsArgs {
         {
             self.confirm_removal(change)?;
         }
-        self.cluster.execute(&language::Command::Acl(command.clone()), self.output)
+        self.cluster.execute(&kafkarium_command::Command::Acl(command.clone()), self.output)
     }
 
     /// Shows what is removed, and asks.

@@ -2,23 +2,23 @@
 //! cluster and the topic exist.
 //!
 //! Not here: the commands (`topics`, `produce`, `consume`, `clusters`), and the meaning of a client configuration
-//! (`common::admin::settings`).
+//! (`kafkarium_admin::client_config`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
-use crate::client::RequestTarget;
-use crate::client::metadata::MetadataCache;
-use crate::common::admin::client_config::clusters::ClustersFile;
-use crate::common::admin::client_config::{ClientProperties, ConnectOptions};
-use crate::common::admin::net::config::ConnectionConfig;
-use crate::common::admin::rights::{self, AccessRight};
-use crate::common::admin::tcp_transport::TcpTransport;
-use crate::common::admin::{self, Transport};
-use crate::common::language::{Command, Reply};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
+use kafkarium_admin::Transport;
+use kafkarium_admin::client_config::clusters::ClustersFile;
+use kafkarium_admin::client_config::{ClientProperties, ConnectOptions};
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_admin::rights::{self, AccessRight};
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_command::{Command, Reply};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -231,9 +231,9 @@ impl ConnectionArgs {
             self.check_writable()?;
         }
         let mut remote = self.connect()?;
-        let (reply, rest) = match admin::reassignment::start(command, &mut remote) {
+        let (reply, rest) = match kafkarium_admin::reassignment::start(command, &mut remote) {
             Some(started) => started,
-            None => (admin::run(command, &mut remote).expect("a command for any cluster"), None),
+            None => (kafkarium_admin::run(command, &mut remote).expect("a command for any cluster"), None),
         };
         let failure = match (reply, format) {
             (Reply::Done { text, .. }, OutputFormat::Text) => output::print_text(&text).map(|()| None)?,
@@ -245,7 +245,9 @@ impl ConnectionArgs {
             && command.reassign_options().is_none()
             && !matches!(command, Command::Reassign(_))
         {
-            admin::reassignment::stale_throttles_note(&mut remote).iter().for_each(|left| output::print_notice(left));
+            kafkarium_admin::reassignment::stale_throttles_note(&mut remote)
+                .iter()
+                .for_each(|left| output::print_notice(left));
         }
         let Some(mover) = rest else {
             return failure.map_or(Ok(()), |(exit, reason)| Err(CliError::new(exit, reason)));

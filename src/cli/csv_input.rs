@@ -6,14 +6,14 @@
 //! An empty cell means no key, no headers, no partition, no timestamp, an empty value, and `null` in a JSON object.
 //! Numbers and booleans keep their text in the object. Text that is no JSON number (`007`, `1,5`) stays text.
 //!
-//! Not here: rows and cells (`common::files`).
+//! Not here: rows and cells (`kafkarium_text`).
 
 use super::records::{RecordParser, parse_header_cell};
-use crate::client::producer::ProducerRecord;
-use crate::common::files::{self, ByteRecord, CsvRows, MixedSeparators, column_name};
-use crate::common::language::decimal::Decimal;
-use crate::common::language::values::parse_timestamp;
 use bytes::Bytes;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_command::decimal::Decimal;
+use kafkarium_command::values::parse_timestamp;
+use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators, column_name};
 use std::io::Read;
 
 /// Numbers of so many digits are taken for seconds: as milliseconds they lie in the first months of 1970.
@@ -119,7 +119,7 @@ fn parse_row(
         // Spreadsheets leave empty cells at the end of a row out.
         let cell = row.get(index).unwrap_or_default();
         let of_column = |reason| column_error(index, reason);
-        let text = || files::as_utf8(cell).map_err(of_column);
+        let text = || kafkarium_text::as_utf8(cell).map_err(of_column);
         match header.columns.get(index).unwrap_or(&CsvColumn::Unnamed) {
             CsvColumn::Value => record.value = parser.unless_null(cell),
             CsvColumn::Field(name) => {

@@ -7,11 +7,11 @@
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
-use crate::cluster::hosts::control_socket::{ControlAnswer, ControlClient};
-use crate::cluster::hosts::data_dir;
-use crate::common::language::{Command, ConsoleCommand, Reply};
-use crate::common::picture::observation::file;
 use clap::Args;
+use kafkarium_cluster::control_socket::{ControlAnswer, ControlClient};
+use kafkarium_cluster::data_dir;
+use kafkarium_command::{Command, ConsoleCommand, Reply};
+use kafkarium_observer::observation::file;
 use serde_json::json;
 use std::io;
 use std::path::{Path, PathBuf};

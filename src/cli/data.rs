@@ -7,11 +7,11 @@
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
-use crate::cluster::hosts::data_dir::{self, DataDir, DataDirError};
-use crate::cluster::hosts::options::DataLocation;
-use crate::common::escape;
-use crate::common::language::values::ByteSize;
 use clap::{Args, Subcommand};
+use kafkarium_cluster::data_dir::{self, DataDir, DataDirError};
+use kafkarium_cluster::options::DataLocation;
+use kafkarium_command::values::ByteSize;
+use kafkarium_text::escape;
 use std::fs;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::{Path, PathBuf};

@@ -6,10 +6,10 @@
 
 use super::exit::CliResult;
 use super::output;
-use crate::common::lessons::course::{COURSES, Course, CourseContent, CourseItem};
-use crate::common::lessons::{GLOSSARY, lessons};
-use crate::common::picture::lesson_model::{Lesson, LessonLevel};
 use clap::Args;
+use kafkarium_lessons::course::{COURSES, Course, CourseContent, CourseItem};
+use kafkarium_lessons::{GLOSSARY, lessons};
+use kafkarium_observer::lesson_model::{Lesson, LessonLevel};
 use serde_json::{Value, json};
 use std::fmt::Write;
 use textwrap::{WordSeparator, WordSplitter};
@@ -48,7 +48,7 @@ impl DemosArgs {
             (false, output::OutputFormat::Json) => lessons().iter().try_for_each(|lesson| {
                 output::print_json(&json!({
                     "name": lesson.name, "title": lesson.title, "teaches": lesson.teaches, "brokers": lesson.brokers, "live": lesson.is_live,
-                    "level": lesson.level.map(LessonLevel::name), "minutes": lesson.minutes(), "remember": lesson.takeaway(),
+                    "level": lesson.level.map(LessonLevel::name), "minutes": kafkarium_lessons::duration_minutes(lesson), "remember": kafkarium_lessons::takeaway(lesson),
                 }))
             }),
             (true, output::OutputFormat::Json) => GLOSSARY.iter().try_for_each(|term| {
@@ -63,9 +63,11 @@ fn format_lessons() -> String {
     let width = lessons().iter().map(|lesson| lesson.name.len()).max().unwrap_or(0);
     for level in LessonLevel::ALL {
         let of_level = lessons().iter().filter(|lesson| lesson.level == Some(level));
-        let minutes: usize = of_level.clone().map(|lesson| lesson.minutes()).sum();
+        let minutes: usize = of_level.clone().map(|lesson| kafkarium_lessons::duration_minutes(lesson)).sum();
         writeln!(text, "For {}, {minutes} minutes in all:", level.name()).expect("a string takes everything");
-        let describe = |lesson: &Lesson| format!("{:>2} min  {}: {}", lesson.minutes(), lesson.title, lesson.teaches);
+        let describe = |lesson: &Lesson| {
+            format!("{:>2} min  {}: {}", kafkarium_lessons::duration_minutes(lesson), lesson.title, lesson.teaches)
+        };
         let rows = of_level.map(|lesson| (lesson.name.as_str(), describe(lesson)));
         text.push_str(&format_table(rows, width, "min  ".len() + 3));
         text.push('\n');
@@ -104,7 +106,7 @@ fn format_course(course: &Course) -> String {
                         question.choices[usual].text, question.choices[usual].explanation
                     ),
                     format!("Right is: {}. {}", right.text, right.explanation),
-                    format!("To take home: {}", lesson.takeaway().unwrap_or_default()),
+                    format!("To take home: {}", kafkarium_lessons::takeaway(lesson).unwrap_or_default()),
                 ]
             }
         };
@@ -125,7 +127,7 @@ fn stop_to_json(stop: &CourseItem) -> Value {
             "minutes": stop.minutes, "lesson": name, "title": lesson.title, "ask": question.text,
             "usual": question.choices[usual].text,
             "right": question.choices.iter().find(|choice| choice.is_right).map(|choice| choice.text.as_str()),
-            "remember": lesson.takeaway(),
+            "remember": kafkarium_lessons::takeaway(lesson),
         }),
         (CourseContent::Other(what), _) => json!({ "minutes": stop.minutes, "title": what }),
         (CourseContent::Lesson { name, .. }, None) => json!({ "minutes": stop.minutes, "lesson": name }),

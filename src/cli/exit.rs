@@ -5,7 +5,7 @@
 //!
 //! Not here: which error has which code.
 
-use crate::common::language::Reply;
+use kafkarium_command::Reply;
 use std::io;
 use std::process::ExitCode;
 

@@ -1,8 +1,8 @@
 //! Puts `'` before CSV cells that a spreadsheet would run as formulas, and reports how many there are.
 
 use super::output;
-use crate::common::escape::is_formula;
-use crate::common::language::values::pluralize;
+use kafkarium_command::values::pluralize;
+use kafkarium_text::escape::is_formula;
 use std::borrow::Cow;
 
 /// The help of `--exact-cells`.

@@ -3,17 +3,17 @@
 //! The subcommands are those of the command language. In addition, the offsets of a group can be exported to a file and
 //! reset from one.
 //!
-//! Not here: the requests (`common::admin::groups`) and the file (`offsets_file`).
+//! Not here: the requests (`kafkarium_admin::groups`) and the file (`offsets_file`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::offsets_file;
 use super::output::{self, OutputFormat};
-use crate::common::admin::groups::offsets;
-use crate::common::language::values::StartPosition;
-use crate::common::language::{self, GroupCommand};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, value_parser};
+use kafkarium_admin::groups::offsets;
+use kafkarium_command::GroupCommand;
+use kafkarium_command::values::StartPosition;
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -123,7 +123,7 @@ impl GroupArgs {
         }
         let reply = match &self.verb {
             GroupSubcommand::Language(verb) => {
-                let command = language::Command::Group(verb.clone());
+                let command = kafkarium_command::Command::Group(verb.clone());
                 return self.cluster.execute(&command, self.output);
             }
             GroupSubcommand::ResetFromFile { name, file, execute } => {

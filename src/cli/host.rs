@@ -7,12 +7,12 @@
 
 use super::exit::{CliError, ExitStatus};
 use super::http::{HttpArgs, RegistryArgs};
-use crate::cluster::hosts::listeners;
-use crate::cluster::hosts::options::{AdvertisedListener, ClusterOptions, DataLocation, Durability, ListenerOptions};
-use crate::cluster::hosts::racks::Racks;
-use crate::common::language::values::{ByteSize, Setting, Speed};
-use crate::engine::config::Timing;
 use clap::{Args, ValueEnum};
+use kafkarium_cluster::listeners;
+use kafkarium_cluster::options::{AdvertisedListener, ClusterOptions, DataLocation, Durability, ListenerOptions};
+use kafkarium_cluster::racks::Racks;
+use kafkarium_command::values::{ByteSize, Setting, Speed};
+use kafkarium_engine::config::Timing;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 

@@ -7,13 +7,13 @@
 
 use super::exit::{CliError, ExitStatus};
 use super::{output, ports};
-use crate::client::secret::Secret;
-use crate::cluster::hosts::live::{HttpsConfig, LiveCluster};
-use crate::common::admin::net::config::RegistryConfig;
-use crate::common::language::values::pluralize;
-use crate::common::picture::cluster_api::ClusterApi;
-use crate::http::HttpServer;
 use clap::Args;
+use kafkarium_admin::net::config::RegistryConfig;
+use kafkarium_client::secret::Secret;
+use kafkarium_cluster::live::{HttpsConfig, LiveCluster};
+use kafkarium_command::values::pluralize;
+use kafkarium_http::HttpServer;
+use kafkarium_observer::cluster_api::ClusterApi;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;

@@ -1,11 +1,11 @@
 //! Reads text files, and writes them back in their original encoding.
 //!
-//! Not here: encodings (`common::files`) and the meaning of the text.
+//! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
 use super::exit::{CliError, ExitStatus};
-pub use crate::common::files::{DecodingReader, as_utf8};
+pub use kafkarium_text::{DecodingReader, as_utf8};
 
-use crate::common::files::Encoding;
+use kafkarium_text::Encoding;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;

@@ -51,12 +51,11 @@ pub mod version;
 mod window;
 mod world;
 
-use crate::common::escape;
-use crate::common::language as command;
-use crate::common::language::{ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use exit::{CliResult, ExitStatus};
+use kafkarium_command::{ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
+use kafkarium_text::escape;
 use remote_args::RemoteArgs;
 use std::ffi::OsString;
 use std::process::ExitCode;
@@ -190,10 +189,11 @@ fn exit_codes() -> String {
 pub fn grammar() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
-        let is_local = command::Command::is_console_verb(name) && !command::Command::is_shared_with_ctl(name);
+        let is_local =
+            kafkarium_command::Command::is_console_verb(name) && !kafkarium_command::Command::is_shared_with_ctl(name);
         verb.hide(is_local)
     };
-    let ctl = |ctl: clap::Command| sections::ctl_help(command::add_help_texts(ctl).mut_subcommands(hide));
+    let ctl = |ctl: clap::Command| sections::ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
     sections::program_help(Cli::command().mut_subcommand("ctl", ctl))
 }
 
@@ -248,10 +248,11 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
     if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
         // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
         let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
-        let language = command::grammar();
+        let language = kafkarium_command::grammar();
         let start = rest.iter().position(|arg| *arg == unknown || language.find_subcommand(arg).is_some());
         let args = start.and_then(|at| rest.get(at..)).unwrap_or_default();
-        if let Err(error @ command::ParseError::UnknownCommand { .. }) = command::parse_words(args) {
+        if let Err(error @ kafkarium_command::ParseError::UnknownCommand { .. }) = kafkarium_command::parse_words(args)
+        {
             output::print_notice(&format!("kafkarium: {error}"));
             return ExitStatus::Usage;
         }

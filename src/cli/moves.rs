@@ -3,15 +3,15 @@
 //!
 //! Invariant: the process can end at any time. Moves in progress still complete, and the same command moves the rest.
 //!
-//! Not here: where partitions go, and the next step (`common::admin::reassignment`).
+//! Not here: where partitions go, and the next step (`kafkarium_admin::reassignment`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
-use crate::common::admin::Transport;
-use crate::common::admin::reassignment::{Reassigner, ReassignmentOutcome};
-use crate::common::language::{BrokerSelector, Command, ReassignCommand, ReassignOptions};
 use clap::Args;
+use kafkarium_admin::Transport;
+use kafkarium_admin::reassignment::{Reassigner, ReassignmentOutcome};
+use kafkarium_command::{BrokerSelector, Command, ReassignCommand, ReassignOptions};
 use std::time::Duration;
 
 /// The pause between two checks of the moves.

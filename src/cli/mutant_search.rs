@@ -3,9 +3,9 @@
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
 use crate::cli::output;
-use crate::cluster::hosts::sim::run::SimOptions;
-use crate::cluster::hosts::sim::run::mutants::{self, MutantSearch};
-use crate::engine::mutant::{MUTANTS, Mutant};
+use kafkarium_cluster::sim::run::SimOptions;
+use kafkarium_cluster::sim::run::mutants::{self, MutantSearch};
+use kafkarium_engine::mutant::{MUTANTS, Mutant};
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;

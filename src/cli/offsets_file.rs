@@ -14,8 +14,8 @@
 use super::exit::{CliError, ExitStatus};
 use super::formulas::Formulas;
 use super::input;
-use crate::client::metadata::TopicPartition;
-use crate::common::files::{self, ByteRecord, CsvRows, MixedSeparators};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
@@ -112,7 +112,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
     let (mut row, mut is_first, mut columns) = (ByteRecord::new(), true, None);
     while let Some(line) = rows.next(&mut row)? {
         let at_line = |reason: String| format!("line {line}: {reason}");
-        let cells = row.iter().map(files::as_utf8).collect::<Result<Vec<&str>, String>>();
+        let cells = row.iter().map(kafkarium_text::as_utf8).collect::<Result<Vec<&str>, String>>();
         let mut cells = cells.map_err(at_line)?;
         // Spreadsheets give each row as many cells as the longest one has.
         while cells.last().is_some_and(|cell| cell.is_empty()) {

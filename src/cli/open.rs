@@ -5,11 +5,11 @@
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::signals::shutdown_flag;
-use crate::cluster::hosts::recorded::RecordingBackend;
-use crate::cluster::player::LessonBackend;
-use crate::common::picture::observation::file::{Recording, RecordingError};
-use crate::tui::run;
 use clap::Args;
+use kafkarium_cluster::player::LessonBackend;
+use kafkarium_cluster::recorded::RecordingBackend;
+use kafkarium_observer::observation::file::{Recording, RecordingError};
+use kafkarium_tui::run;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};

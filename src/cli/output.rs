@@ -6,8 +6,8 @@
 //! Not here: the texts.
 
 use super::exit::{CliError, CliResult, ExitStatus};
-use crate::common::escape;
-use crate::common::language::Reply;
+use kafkarium_command::Reply;
+use kafkarium_text::escape;
 use serde::Serialize;
 use std::io::Write;
 

@@ -3,7 +3,7 @@
 //! Invariants: with `--check` no question is asked, and the output is one line per lesson. The exit code is 1 if a
 //! lesson fails.
 //!
-//! Not here: the format of a lesson (`common::lessons`) and the player (`cluster::player`).
+//! Not here: the format of a lesson (`kafkarium_lessons`) and the player (`cluster::player`).
 
 use super::attach;
 use super::connection::ConnectionArgs;
@@ -12,23 +12,23 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryArgs};
 use super::input::TextFile;
 use super::output;
-use crate::cluster::hosts::data_dir::DataDir;
-use crate::cluster::hosts::live::LiveBackend;
-use crate::cluster::hosts::live::LiveCluster;
-use crate::cluster::hosts::options::{ClusterOptions, DataLocation, Durability, ListenerOptions};
-use crate::cluster::hosts::sim::backend::SimBackend;
-use crate::cluster::hosts::sim::interactive::InteractiveSim;
-use crate::cluster::hosts::sim::run::SimRun;
-use crate::cluster::player::{
+use clap::Args;
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::live::LiveBackend;
+use kafkarium_cluster::live::LiveCluster;
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability, ListenerOptions};
+use kafkarium_cluster::player::{
     self, AttachedLessonHost, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, LiveHost, LiveLesson,
     NodeCommand, SimHost, unplayable_reason,
 };
-use crate::common::language::Command;
-use crate::common::lessons::{OLD_NAMES, lessons, next_lesson, parse_builtin};
-use crate::common::picture::lesson_model::{Lesson, ShownPart};
-use crate::tui::plain::lesson;
-use crate::tui::run::{self, ConsoleOptions};
-use clap::Args;
+use kafkarium_cluster::sim::backend::SimBackend;
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::Command;
+use kafkarium_lessons::{OLD_NAMES, lessons, next_lesson, parse_builtin};
+use kafkarium_observer::lesson_model::{Lesson, ShownPart};
+use kafkarium_tui::plain::lesson;
+use kafkarium_tui::run::{self, ConsoleOptions};
 use std::fs;
 use std::io::{self, BufRead, IsTerminal};
 use std::path::Path;

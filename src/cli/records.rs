@@ -7,14 +7,14 @@
 //! Not here: tables (`csv_input`), encodings (`input`), sending and fetching.
 
 use super::input;
-use crate::client::consumer::ConsumerRecord;
-use crate::client::producer::ProducerRecord;
-use crate::common::files::{OrderedFields, from_hex};
-use crate::common::language::values::parse_timestamp;
-use crate::common::schemas::cache::{SchemaCache, SchemaSerializer};
-use crate::protocol::batch;
 use bytes::Bytes;
 use clap::ValueEnum;
+use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_command::values::parse_timestamp;
+use kafkarium_protocol::batch;
+use kafkarium_schemas::cache::{SchemaCache, SchemaSerializer};
+use kafkarium_text::{OrderedFields, from_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
@@ -334,8 +334,8 @@ fn put_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&Bytes>)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::metadata::TopicPartition;
-    use crate::protocol::records::Record;
+    use kafkarium_client::metadata::TopicPartition;
+    use kafkarium_protocol::records::Record;
     use proptest::prelude::*;
 
     fn parser(format: InputFormat) -> RecordParser {

@@ -1,13 +1,13 @@
 //! Commands of `kafkarium` whose subcommands are those of the command language, for any Kafka-compatible cluster:
 //! `config`, `elect`, `quorum`, `transaction`, `quotas`.
 //!
-//! Not here: the requests (`common::admin`).
+//! Not here: the requests (`kafkarium_admin`).
 
 use super::connection::ConnectionArgs;
 use super::exit::CliResult;
 use super::output::OutputFormat;
-use crate::common::language::{Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
 use clap::{Args, Subcommand};
+use kafkarium_command::{Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
 
 /// The arguments of such a noun.
 #[derive(Debug, Args)]

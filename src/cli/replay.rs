@@ -12,12 +12,12 @@ use super::output;
 use super::serve::bind_control;
 use super::signals::shutdown_flag;
 use super::world::{WorldArgs, read_plan};
-use crate::cluster::hosts::sim::backend::SimBackend;
-use crate::cluster::hosts::sim::interactive::InteractiveSim;
-use crate::cluster::hosts::sim::run::{SimOptions, SimRun};
-use crate::cluster::player::LessonBackend;
-use crate::tui::run;
 use clap::{Args, ValueEnum};
+use kafkarium_cluster::player::LessonBackend;
+use kafkarium_cluster::sim::backend::SimBackend;
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::{SimOptions, SimRun};
+use kafkarium_tui::run;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 

@@ -10,15 +10,15 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::produce::now_ms;
 use super::signals::shutdown_flag;
-use crate::client::dead_letter::ProcessedOffsets;
-use crate::client::metadata::TopicPartition;
-use crate::cluster::workload::transfer::resend::{self, ResendOptions, ResendPartition, ResendStats, ResentRecord};
-use crate::cluster::workload::transfer::{TRANSACTION_TIMEOUT_MS, TransferOutcome};
-use crate::common::admin::groups::offsets;
-use crate::common::admin::groups::topic_lock::{TopicLock, TopicLockError};
-use crate::common::admin::topic_copy::{self, OffsetSpec};
-use crate::common::language::record_filter;
 use clap::Args;
+use kafkarium_admin::groups::offsets;
+use kafkarium_admin::groups::topic_lock::{TopicLock, TopicLockError};
+use kafkarium_admin::topic_copy::{self, OffsetSpec};
+use kafkarium_client::dead_letter::ProcessedOffsets;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::record_filter;
+use kafkarium_workload::transfer::resend::{self, ResendOptions, ResendPartition, ResendStats, ResentRecord};
+use kafkarium_workload::transfer::{TRANSACTION_TIMEOUT_MS, TransferOutcome};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -207,7 +207,7 @@ impl ResendArgs {
             let rows: Vec<Vec<String>> =
                 by_topic.iter().map(|(topic, count)| vec![topic.clone(), count.to_string()]).collect();
             if !rows.is_empty() {
-                output::print_text(&crate::common::admin::format_table(&["TOPIC", "RECORDS"], &rows))?;
+                output::print_text(&kafkarium_admin::format_table(&["TOPIC", "RECORDS"], &rows))?;
             }
         }
         let done = if self.dry_run { "would be sent; without --dry-run they are" } else { "sent" };

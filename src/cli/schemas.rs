@@ -1,12 +1,12 @@
 //! The option `--schema-registry` of the commands that read and write records.
 //!
-//! Not here: encoding and decoding (`common::schemas::lexicon`), and the registry of a hosted cluster (`http`).
+//! Not here: encoding and decoding (`kafkarium_schemas::cache`), and the registry of a hosted cluster (`http`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, ExitStatus};
-use crate::common::admin::net::config::{ConnectionConfig, RegistryConfig};
-use crate::common::schemas::cache::SchemaCache;
 use clap::Args;
+use kafkarium_admin::net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 
 /// The option that names a schema registry.

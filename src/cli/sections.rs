@@ -2,9 +2,9 @@
 //!
 //! Invariant: each command of the program is in one group (tested).
 
-use crate::common::language::manual::{self, ManualSection};
 use clap::Command;
 use clap::builder::Styles;
+use kafkarium_command::manual::{self, ManualSection};
 use std::fmt::Write as _;
 use textwrap::{Options, WordSplitter};
 

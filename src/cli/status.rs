@@ -6,9 +6,9 @@ use super::attach::{self, PollArgs};
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
-use crate::cluster::hosts::attached::ClusterHealth;
-use crate::common::language::Reply;
 use clap::Args;
+use kafkarium_cluster::attached::ClusterHealth;
+use kafkarium_command::Reply;
 use std::time::Duration;
 
 /// Arguments of `status`.
@@ -20,7 +20,7 @@ pub struct StatusArgs {
     looks: PollArgs,
     /// The timeout for the brokers' responses
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Connection")]
-    #[arg(value_parser = crate::common::language::values::parse_duration)]
+    #[arg(value_parser = kafkarium_command::values::parse_duration)]
     within: Duration,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]

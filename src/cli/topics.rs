@@ -1,12 +1,12 @@
 //! `kafkarium topics …`: the `topic` commands of the command language, for any Kafka-compatible cluster.
 //!
-//! Not here: the requests (`common::admin`).
+//! Not here: the requests (`kafkarium_admin`).
 
 use super::connection::ConnectionArgs;
 use super::exit::CliResult;
 use super::output::OutputFormat;
-use crate::common::language::{Command, TopicCommand};
 use clap::Args;
+use kafkarium_command::{Command, TopicCommand};
 
 /// Arguments of `topics`.
 #[derive(Debug, Args)]

@@ -3,17 +3,17 @@
 //! Invariant: a password comes from standard input or a file, never from the command line, which other users of the
 //! machine can read.
 //!
-//! Not here: the requests (`common::admin::scram_users`).
+//! Not here: the requests (`kafkarium_admin::scram_users`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
 use super::remote_args::RemoteArgs;
-use crate::client::sasl::SaslMechanism;
-use crate::client::secret::Secret;
-use crate::common::admin::scram_users::{self, DEFAULT_ITERATIONS};
-use crate::common::language::{Command, CredentialCommand, UserCommand};
-use crate::common::picture::view::NewPassword;
 use clap::{Subcommand, ValueEnum};
+use kafkarium_admin::scram_users::{self, DEFAULT_ITERATIONS};
+use kafkarium_client::sasl::SaslMechanism;
+use kafkarium_client::secret::Secret;
+use kafkarium_command::{Command, CredentialCommand, UserCommand};
+use kafkarium_observer::view::NewPassword;
 use std::io::{IsTerminal, Read};
 use std::num::NonZeroU32;
 use std::path::PathBuf;

@@ -25,7 +25,7 @@ pub fn long_version() -> String {
         "{}\nengine: the rules of {ENGINE_LEVEL}, {} APIs\n\
          messages: Apache Kafka {PROTOCOL_VERSION} (kafka-protocol {KAFKA_PROTOCOL})\nstorage: redb {REDB}{build}",
         env!("CARGO_PKG_VERSION"),
-        crate::protocol::api::ApiKey::ALL.len(),
+        kafkarium_protocol::api::ApiKey::ALL.len(),
     )
 }
 

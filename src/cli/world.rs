@@ -6,10 +6,10 @@
 use super::exit::{CliError, ExitStatus};
 use super::input::TextFile;
 use super::mutant_search;
-use crate::cluster::hosts::sim::run::plan_file::PlanFile;
-use crate::cluster::hosts::sim::run::{BROKERS, SECONDS, SimOptions};
-use crate::engine::mutant::Mutant;
 use clap::Args;
+use kafkarium_cluster::sim::run::plan_file::PlanFile;
+use kafkarium_cluster::sim::run::{BROKERS, SECONDS, SimOptions};
+use kafkarium_engine::mutant::Mutant;
 use std::path::Path;
 
 /// The options of a simulated cluster besides the seed.

@@ -4,8 +4,8 @@
 //! Invariants: a broker that answers is used again, because the best address may come first in the list. Each request
 //! moves on by at most one address, so connections that end in a regular rhythm do not always lead to the same broker.
 //!
-//! Not here: the addresses and the connections. `common/admin/net/mod.rs` has those over TCP,
-//! `cluster/hosts/sim/clients/connections.rs` the simulated ones.
+//! Not here: the addresses and the connections. `admin/net/mod.rs` has those over TCP,
+//! `cluster/sim/clients/connections.rs` the simulated ones.
 
 /// Where a client is in its addresses.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! One admin request and its response, repeated while the error is retriable.
 
-use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
-use crate::protocol::codec::{Request, Response};
+use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_protocol::codec::{Request, Response};
 
 /// Wait before a repetition, in milliseconds.
 const RETRY_BACKOFF_MS: u64 = 100;

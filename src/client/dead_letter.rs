@@ -6,7 +6,7 @@
 //!
 //! Not here: reading and sending the records.
 
-use crate::protocol::records::Record;
+use kafkarium_protocol::records::Record;
 
 /// How a framework names the headers that it adds.
 struct DeadLetterHeaders {

@@ -7,10 +7,10 @@
 //!
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
-use crate::client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
-use crate::client::member::{GroupMember, MemberEvent, MemberOptions, OffsetAndEpoch};
-use crate::client::metadata::TopicPartition;
-use crate::client::{Client, Output, RequestResult};
+use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
+use crate::member::{GroupMember, MemberEvent, MemberOptions, OffsetAndEpoch};
+use crate::metadata::TopicPartition;
+use crate::{Client, Output, RequestResult};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.

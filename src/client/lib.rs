@@ -1,6 +1,97 @@
-//! The crate of a layer: re-exports the layers below it, so that a path is the same in every crate. `mod.rs` describes the layer.
+//! Clients as pure state machines: producer, consumer, group member and admin calls, without sockets and clocks. A driver passes responses and the
+//! time to a machine, and sends the requests that it returns. The same machines run over TCP (`admin/net/mod.rs`) and in the simulator.
+//!
+//! Not here: API versions. A machine uses the newest version without topic ids; the driver converts to a version that both sides support.
+#![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub use kafkarium_protocol::protocol;
+pub mod address_rotation;
+pub mod admin;
+pub mod consumer;
+pub mod copying;
+pub mod dead_letter;
+pub mod group;
+pub mod login;
+pub mod member;
+pub mod metadata;
+pub mod producer;
+pub mod sasl;
+pub mod secret;
+pub mod share;
+pub mod throttle;
+pub mod transaction;
 
-#[path = "mod.rs"]
-pub mod client;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+
+/// The receiver of a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RequestTarget {
+    /// Any broker that responds.
+    Any,
+    /// This one.
+    Broker(BrokerId),
+    /// This broker as a group's coordinator, on a separate connection: responses on one connection keep their order,
+    /// and a JoinGroup waits until all members have joined.
+    Coordinator(BrokerId),
+}
+
+/// A request that a state machine sends.
+#[derive(Debug, Clone, PartialEq)]
+pub struct OutgoingRequest {
+    /// Its id, which the state machine never repeats.
+    pub id: u64,
+    /// The receiver.
+    pub to: RequestTarget,
+    pub request: Request,
+    /// How long to wait for the response, in milliseconds.
+    pub timeout_ms: u64,
+    /// Whether there is a response at all (not for Produce with acks=0).
+    pub expects_response: bool,
+}
+
+/// How a request ended.
+#[derive(Debug, Clone, PartialEq)]
+pub enum RequestResult {
+    /// With a response.
+    Response(Box<Response>),
+    /// Without a response (refused, reset or timed out), with the reason.
+    Failed(String),
+}
+
+/// The output of [`Client::poll`].
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Output {
+    /// Requests to send.
+    pub requests: Vec<OutgoingRequest>,
+    /// When its next timer expires, in milliseconds of the driver's clock.
+    pub wake_at_ms: Option<u64>,
+    /// Brokers with new addresses, for [`RequestTarget::Broker`].
+    pub addresses: Vec<(BrokerId, String, u16)>,
+}
+
+impl Output {
+    /// Adds a timer. The earliest one counts.
+    pub fn wake_at(&mut self, at_ms: u64) {
+        self.wake_at_ms = Some(self.wake_at_ms.map_or(at_ms, |earlier| earlier.min(at_ms)));
+    }
+}
+
+/// A client that is driven from outside.
+pub trait Client {
+    /// Advances the client. The driver calls it at the start, at the returned wake time, and after any input.
+    fn poll(&mut self, now_ms: u64) -> Output;
+    /// Handles the result of the request with this id.
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult);
+}
+
+/// The newest version of an API for our state machines' requests: the last one with topic names.
+pub fn newest_version(api: ApiKey) -> i16 {
+    match api {
+        ApiKey::Produce | ApiKey::Fetch => 12,
+        ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,
+        // Only brokers send version 4 and later ones.
+        ApiKey::AddPartitionsToTxn => 3,
+        api => api.max_version(),
+    }
+}

@@ -7,13 +7,13 @@
 //! Not here: the mechanisms (`sasl`), and when a login is due.
 
 use super::sasl::{Credentials, SaslError, SaslExchange, SaslMechanism};
-use crate::protocol::error::ErrorCode;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{
     ApiKey, RequestHeader, ResponseHeader, SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest,
     SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
+use kafkarium_protocol::error::ErrorCode;
 use std::fmt;
 
 /// The version of `SaslHandshake` after which `SaslAuthenticate` follows.

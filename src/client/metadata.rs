@@ -1,11 +1,11 @@
 //! A client's metadata: brokers and partition leaders. It is refreshed when an error shows that it is outdated.
 
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

@@ -12,10 +12,10 @@
 //! nonce.
 
 use super::secret::Secret;
-pub use crate::protocol::sasl::SaslMechanism;
-use crate::protocol::sasl::{ITERATIONS_MIN, ScramHash, scram_field as field};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+pub use kafkarium_protocol::sasl::SaslMechanism;
+use kafkarium_protocol::sasl::{ITERATIONS_MIN, ScramHash, scram_field as field};
 use ring::hmac;
 use std::fmt;
 use std::num::NonZeroU32;

@@ -9,14 +9,9 @@
 //!
 //! Not here: how long records are processed.
 
-use crate::client::consumer::ConsumerRecord;
-use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::records;
+use crate::consumer::ConsumerRecord;
+use crate::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use kafka_protocol::messages::share_acknowledge_request as acknowledge;
 use kafka_protocol::messages::share_fetch_request as fetch;
 use kafka_protocol::messages::{
@@ -24,6 +19,11 @@ use kafka_protocol::messages::{
     ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::records;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use uuid::Uuid;

@@ -1,7 +1,7 @@
 //! Brokers that have asked a client to wait before its next request (KIP-219).
 
-use crate::protocol::codec::Response;
-use crate::protocol::ids::BrokerId;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// The time until which each broker throttles this client.

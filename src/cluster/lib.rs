@@ -1,11 +1,20 @@
-//! The crate of a layer: re-exports the layers below it, so that a path is the same in every crate. `mod.rs` describes the layer.
-// Banned in the pure core alone.
+//! Runs the engine and injects faults. Two hosts run it: [`live`] on sockets, and [`sim`] with a seed. Two only observe:
+//! [`attached`] clusters and [`recorded`] ones. [`execute`] runs commands on any host, and [`player`] plays lessons. The
+//! options, the data folder and the certificates of a cluster are here too.
+// Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub use kafkarium_client::client;
-pub use kafkarium_common::common;
-pub use kafkarium_engine::engine;
-pub use kafkarium_protocol::protocol;
-
-#[path = "mod.rs"]
-pub mod cluster;
+pub mod attached;
+pub mod control_socket;
+pub mod data_dir;
+mod event_json;
+pub mod execute;
+pub mod listeners;
+pub mod live;
+pub mod options;
+pub mod player;
+pub mod racks;
+pub mod recorded;
+mod requests;
+pub mod security;
+pub mod sim;

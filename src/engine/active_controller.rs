@@ -2,19 +2,19 @@
 //! are committed (Kafka's `ControllerWriteEvent` and its purgatory). It exists only while this broker leads the quorum.
 //! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
 
-use crate::engine::api::ControllerApi;
-use crate::engine::config::{BrokerConfig, ClusterConfig};
-use crate::engine::controller::admin::Requester;
-use crate::engine::controller::damaged::OrphanLog;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
-use crate::engine::io::{Ctx, RequestToken, Wake};
-use crate::engine::mutant::Mutant;
-use crate::engine::quorum::Quorum;
-use crate::engine::time::Instant;
-use crate::protocol::codec::Response;
-use crate::protocol::ids::BrokerId;
+use crate::api::ControllerApi;
+use crate::config::{BrokerConfig, ClusterConfig};
+use crate::controller::admin::Requester;
+use crate::controller::damaged::OrphanLog;
+use crate::controller::image::MetadataImage;
+use crate::controller::record::MetadataRecord;
+use crate::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
+use crate::io::{Ctx, RequestToken, Wake};
+use crate::mutant::Mutant;
+use crate::quorum::Quorum;
+use crate::time::Instant;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// The origin of a request to the controller.
@@ -77,20 +77,14 @@ impl ActiveController {
     }
 
     /// The metadata log has lost records permanently: creates topics again whose logs this broker still has.
-    pub(in crate::engine) fn restore(
-        &mut self,
-        cx: &mut Ctx,
-        quorum: &mut Quorum,
-        config: &BrokerConfig,
-        found: &[OrphanLog],
-    ) {
+    pub(crate) fn restore(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &BrokerConfig, found: &[OrphanLog]) {
         let decision =
             self.controller.restore_topics(&mut controller_env(cx, quorum, &config.cluster), config.broker, found);
         self.apply_decision(cx, quorum, decision, None);
     }
 
     /// Handles a request of a broker, which can be this one.
-    pub(in crate::engine) fn on_request(
+    pub(crate) fn on_request(
         &mut self,
         cx: &mut Ctx,
         quorum: &mut Quorum,
@@ -103,7 +97,7 @@ impl ActiveController {
     }
 
     /// Handles a client's request.
-    pub(in crate::engine) fn on_admin(
+    pub(crate) fn on_admin(
         &mut self,
         cx: &mut Ctx,
         quorum: &mut Quorum,
@@ -154,7 +148,7 @@ impl ActiveController {
     }
 
     /// Holds the response to a client until the metadata log is committed and applied up to an offset.
-    pub(in crate::engine) fn defer_response(&mut self, after: i64, origin: RequestOrigin, response: Response) {
+    pub(crate) fn defer_response(&mut self, after: i64, origin: RequestOrigin, response: Response) {
         self.next_sequence += 1;
         self.waiting.insert((after, self.next_sequence), (origin, ControllerReply::Client(response)));
     }

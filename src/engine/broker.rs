@@ -4,40 +4,40 @@
 //! Invariants: a request gets exactly one response. The metadata image only moves forward along the committed log. No
 //! response depends on a write that is not safe yet. There are no sockets, threads or files here.
 
-use crate::engine::access::AccessControl;
-use crate::engine::access::acl::AccessConfig;
-use crate::engine::access::login::ANONYMOUS;
-use crate::engine::active_controller::{ActiveController, ReadyResponse, RequestOrigin};
-use crate::engine::api::RequestContext;
-use crate::engine::config::BrokerConfig;
-use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-use crate::engine::controller::{BrokerRequest, ControllerReply};
-use crate::engine::data_loss::StoreLosses;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::snapshot::GroupSnapshot;
-use crate::engine::io::{Ctx, Effect, Input, LogRead, ReadError, Wake};
-use crate::engine::lifecycle::BrokerLifecycle;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::{BrokerSnapshot, EventKind, LeaderLog, SnapshotScope};
-use crate::engine::producer_ids::ProducerIdManager;
-use crate::engine::quorum::{CommittedMetadata, Quorum, QuorumRequest};
-use crate::engine::quota::QuotaManager;
-use crate::engine::replica::{ReplicaEnv, ReplicaManager};
-use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
-use crate::engine::share::ShareCoordinators;
-use crate::engine::share::leader::SharePartitionManager;
-use crate::engine::share::shard::StateRequester;
-use crate::engine::share::snapshot::SharePartitionSnapshot;
-use crate::engine::share::state_client::ShareStateClient;
-use crate::engine::telemetry::ClientMetricsManager;
-use crate::engine::time::Instant;
-use crate::engine::txn::markers::{MarkerRequester, MarkerWrites};
-use crate::engine::txn::verification::PendingVerifications;
-use crate::engine::txn::{AddRequester, TransactionCoordinators};
-use crate::protocol::codec::Request;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, ConnectionId, PartitionId};
-use crate::protocol::peer::{
+use crate::access::AccessControl;
+use crate::access::acl::AccessConfig;
+use crate::access::login::ANONYMOUS;
+use crate::active_controller::{ActiveController, ReadyResponse, RequestOrigin};
+use crate::api::RequestContext;
+use crate::config::BrokerConfig;
+use crate::controller::image::{MetadataDelta, MetadataImage};
+use crate::controller::{BrokerRequest, ControllerReply};
+use crate::data_loss::StoreLosses;
+use crate::group::GroupCoordinators;
+use crate::group::snapshot::GroupSnapshot;
+use crate::io::{Ctx, Effect, Input, LogRead, ReadError, Wake};
+use crate::lifecycle::BrokerLifecycle;
+use crate::mutant::Mutant;
+use crate::observe::{BrokerSnapshot, EventKind, LeaderLog, SnapshotScope};
+use crate::producer_ids::ProducerIdManager;
+use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
+use crate::quota::QuotaManager;
+use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::share::ShareCoordinators;
+use crate::share::leader::SharePartitionManager;
+use crate::share::shard::StateRequester;
+use crate::share::snapshot::SharePartitionSnapshot;
+use crate::share::state_client::ShareStateClient;
+use crate::telemetry::ClientMetricsManager;
+use crate::time::Instant;
+use crate::txn::markers::{MarkerRequester, MarkerWrites};
+use crate::txn::verification::PendingVerifications;
+use crate::txn::{AddRequester, TransactionCoordinators};
+use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
+use kafkarium_protocol::peer::{
     AllocateProducerIdsRequest, ForwardResponse, PeerBody, PeerMessage, PeerRequest, PeerResponse,
 };
 use std::collections::BTreeMap;
@@ -47,36 +47,36 @@ use std::sync::Arc;
 /// each input to them.
 #[derive(Debug, Clone)]
 pub struct Broker {
-    pub(in crate::engine) config: BrokerConfig,
-    pub(in crate::engine) image: Arc<MetadataImage>,
-    pub(in crate::engine) rpc: Rpc,
-    pub(in crate::engine) quorum: Quorum,
-    pub(in crate::engine) controller: Option<ActiveController>,
-    pub(in crate::engine) lifecycle: BrokerLifecycle,
-    pub(in crate::engine) replicas: ReplicaManager,
-    pub(in crate::engine) producer_ids: ProducerIdManager,
-    pub(in crate::engine) groups: GroupCoordinators,
-    pub(in crate::engine) txns: TransactionCoordinators,
+    pub(crate) config: BrokerConfig,
+    pub(crate) image: Arc<MetadataImage>,
+    pub(crate) rpc: Rpc,
+    pub(crate) quorum: Quorum,
+    pub(crate) controller: Option<ActiveController>,
+    pub(crate) lifecycle: BrokerLifecycle,
+    pub(crate) replicas: ReplicaManager,
+    pub(crate) producer_ids: ProducerIdManager,
+    pub(crate) groups: GroupCoordinators,
+    pub(crate) txns: TransactionCoordinators,
     /// The coordinators of share partitions.
-    pub(in crate::engine) share_states: ShareCoordinators,
+    pub(crate) share_states: ShareCoordinators,
     /// The share partitions that this broker leads.
-    pub(in crate::engine) shares: SharePartitionManager,
+    pub(crate) shares: SharePartitionManager,
     /// Requests to the coordinators of share partitions.
-    pub(in crate::engine) share_calls: ShareStateClient,
+    pub(crate) share_calls: ShareStateClient,
     /// Markers that are being written for coordinators.
-    pub(in crate::engine) marker_writes: MarkerWrites,
+    pub(crate) marker_writes: MarkerWrites,
     /// Requests that wait for a transaction coordinator's verification.
-    pub(in crate::engine) verifications: PendingVerifications,
+    pub(crate) verifications: PendingVerifications,
     /// Clients' requests for the controller that are in progress, or wait for a controller.
-    pub(in crate::engine) forwards: crate::engine::api::forward::ForwardQueue,
+    pub(crate) forwards: crate::api::forward::ForwardQueue,
     /// The logins and rights of clients; `None` while nothing is restricted.
     access: Option<Box<AccessControl>>,
     /// Metrics that clients push.
-    pub(in crate::engine) telemetry: ClientMetricsManager,
+    pub(crate) telemetry: ClientMetricsManager,
     /// The usage of clients; `None` without quotas.
     quotas: Option<Box<QuotaManager>>,
     /// Topics whose automatic creation was requested, with the time of the next attempt.
-    pub(in crate::engine) auto_creating: BTreeMap<String, Instant>,
+    pub(crate) auto_creating: BTreeMap<String, Instant>,
     /// The controller that gets this broker's own requests.
     last_controller: Option<BrokerId>,
     /// When the next part of the committed metadata is applied, if one step was not enough.
@@ -116,7 +116,7 @@ impl Broker {
             share_calls: ShareStateClient::default(),
             marker_writes: MarkerWrites::default(),
             verifications: PendingVerifications::default(),
-            forwards: crate::engine::api::forward::ForwardQueue::default(),
+            forwards: crate::api::forward::ForwardQueue::default(),
             access: config.cluster.has_authorizer.then(Box::default),
             telemetry: ClientMetricsManager::default(),
             quotas: None,
@@ -229,7 +229,7 @@ impl Broker {
     }
 
     /// The principal of a connection's client.
-    pub(in crate::engine) fn principal_of(&self, connection: ConnectionId) -> &str {
+    pub(crate) fn principal_of(&self, connection: ConnectionId) -> &str {
         principal_of(self.access.as_deref(), connection)
     }
 
@@ -408,7 +408,7 @@ impl Broker {
     }
 
     /// The controller that this broker knows: itself only while it is active.
-    pub(in crate::engine) fn controller_id(&self) -> Option<BrokerId> {
+    pub(crate) fn controller_id(&self) -> Option<BrokerId> {
         if self.controller.is_some() {
             return Some(self.config.broker);
         }
@@ -416,7 +416,7 @@ impl Broker {
     }
 
     /// Calls the replicas with their environment.
-    pub(in crate::engine) fn with_replicas<R>(
+    pub(crate) fn with_replicas<R>(
         &mut self,
         cx: &mut Ctx,
         f: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut Rpc, &ReplicaEnv) -> R,
@@ -629,7 +629,7 @@ impl Broker {
     }
 
     /// Sends the controller's response to the origin of the request.
-    pub(in crate::engine) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyResponse) {
+    pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyResponse) {
         match (ready.origin, ready.reply) {
             (RequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
                 Rpc::respond(cx, broker, correlation_id, response);
@@ -736,7 +736,7 @@ impl Broker {
         };
         let backoff_ms = self.config.cluster.broker_heartbeat_interval_ms;
         for (token, producer_id) in self.producer_ids.on_response(cx.now, backoff_ms, response.as_ref()) {
-            crate::engine::api::init_producer_id::send_producer_id(cx, token, producer_id);
+            crate::api::init_producer_id::send_producer_id(cx, token, producer_id);
         }
     }
 }

@@ -3,14 +3,14 @@
 //! Kafka's, except the replication factors and `min.insync.replicas`, which depend on the number of brokers, so that a
 //! new cluster is safe.
 
-use crate::engine::access::acl::AccessConfig;
-use crate::engine::access::delegation::DelegationTokenConfig;
-use crate::engine::access::jwt::JwtValidator;
-use crate::engine::access::random::RandomKey;
-use crate::engine::group::consumer::assignor::Assignor;
-use crate::engine::mutant::Mutant;
-use crate::engine::quota::rate::QuotaWindows;
-use crate::protocol::ids::{BrokerId, DirectoryId};
+use crate::access::acl::AccessConfig;
+use crate::access::delegation::DelegationTokenConfig;
+use crate::access::jwt::JwtValidator;
+use crate::access::random::RandomKey;
+use crate::group::consumer::assignor::Assignor;
+use crate::mutant::Mutant;
+use crate::quota::rate::QuotaWindows;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -339,7 +339,7 @@ pub struct ClusterConfig {
     pub ssl_principal_mapping_rules: String,
     /// A planted bug, in a simulated cluster: see [`ClusterConfig::with_mutant`].
     #[serde(skip)]
-    pub(in crate::engine) mutant: Option<Mutant>,
+    pub(crate) mutant: Option<Mutant>,
 }
 
 /// The values for settings that a recording of an older version does not have.

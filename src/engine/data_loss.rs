@@ -5,13 +5,13 @@
 //! because no other replica is left. Notes survive restarts, so a half-finished repair never counts as complete. A
 //! replica with a note counts as incomplete for ISR, eligible leaders and votes.
 //!
-//! Not here: how a store detects a loss (`cluster/store`), and single batches that turn out to be damaged when they are
-//! read ([`crate::engine::io::ReadError`]).
+//! Not here: how a store detects a loss (`storage`), and single batches that turn out to be damaged when they are
+//! read ([`crate::io::ReadError`]).
 
-use crate::engine::io::{Ctx, LogRead, StorageOp};
-use crate::engine::observe::EventKind;
-use crate::protocol::ids::{PartitionId, TopicId};
+use crate::io::{Ctx, LogRead, StorageOp};
+use crate::observe::EventKind;
 use bytes::Bytes;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -75,7 +75,7 @@ impl StoreLosses {
     }
 
     /// Emits the losses that concern the complete store.
-    pub(in crate::engine) fn emit_events(&self, cx: &mut Ctx) {
+    pub(crate) fn emit_events(&self, cx: &mut Ctx) {
         for (everything, reason) in [(false, &self.values), (true, &self.everything)] {
             if let Some(reason) = reason {
                 cx.emit(EventKind::StoreDamaged { everything, reason: reason.clone() });
@@ -125,8 +125,8 @@ fn parse_loss_key(key: &str) -> Option<PartitionId> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::io::LogStore;
-    use crate::engine::testing::MemoryStore;
+    use crate::io::LogStore;
+    use crate::testing::MemoryStore;
 
     #[test]
     fn a_loss_marker_is_read_until_it_is_cleared() {

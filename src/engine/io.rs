@@ -14,18 +14,18 @@
 //!    writes, and another one none: only writes in the same directory are in order. A synced step is synced in every
 //!    directory that it wrote to.
 
-use crate::engine::access::ConnectionInfo;
-use crate::engine::access::jwt::JwtValidator;
-use crate::engine::data_loss;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::{Event, EventId, EventKind};
-use crate::engine::prng::Prng;
-use crate::engine::time::{Instant, WallTime};
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::codec::{Request, RequestHeader, Response};
-use crate::protocol::ids::{BrokerId, ConnectionId, LogDir, LogId, PartitionId};
-use crate::protocol::peer::PeerMessage;
+use crate::access::ConnectionInfo;
+use crate::access::jwt::JwtValidator;
+use crate::data_loss;
+use crate::mutant::Mutant;
+use crate::observe::{Event, EventId, EventKind};
+use crate::prng::Prng;
+use crate::time::{Instant, WallTime};
 use bytes::Bytes;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, LogDir, LogId, PartitionId};
+use kafkarium_protocol::peer::PeerMessage;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
@@ -316,7 +316,7 @@ pub struct Ctx<'a> {
     /// The broker, as the origin of events.
     pub broker: BrokerId,
     /// The planted bug, if there is one. The broker sets it from its configuration.
-    pub(in crate::engine) mutant: Option<Mutant>,
+    pub(crate) mutant: Option<Mutant>,
     store: &'a mut dyn LogStore,
     out: &'a mut Vec<Effect>,
     seqs: &'a mut SequenceCounters,
@@ -364,7 +364,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// Whether a bug is planted.
-    pub(in crate::engine) fn has_mutant(&self, mutant: Mutant) -> bool {
+    pub(crate) fn has_mutant(&self, mutant: Mutant) -> bool {
         self.mutant == Some(mutant)
     }
 
@@ -373,12 +373,12 @@ impl<'a> Ctx<'a> {
     }
 
     /// Records a read that failed because its log is damaged.
-    pub(in crate::engine) fn record_damage(&mut self, error: ReadError) {
+    pub(crate) fn record_damage(&mut self, error: ReadError) {
         self.damage.push(error);
     }
 
     /// The failed reads of damaged logs since the last call.
-    pub(in crate::engine) fn take_damage(&mut self) -> Vec<ReadError> {
+    pub(crate) fn take_damage(&mut self) -> Vec<ReadError> {
         std::mem::take(&mut self.damage)
     }
 
@@ -405,7 +405,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// The effects so far.
-    pub(in crate::engine) fn effects(&mut self) -> &mut Vec<Effect> {
+    pub(crate) fn effects(&mut self) -> &mut Vec<Effect> {
         self.out
     }
 

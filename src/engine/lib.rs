@@ -1,6 +1,34 @@
-//! The crate of a layer: re-exports the layers below it, so that a path is the same in every crate. `mod.rs` describes the layer.
+//! The broker as a pure state machine: the same inputs give exactly the same outputs.
+//!
+//! Invariant of the layer: the code here uses no tokio, redb, files, sockets, threads, wall clocks, random numbers of its own, order of a hash table,
+//! or floats. [`io::Ctx`] provides time, random numbers and reads. The host executes the returned [`io::Effect`]s.
+#![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub use kafkarium_protocol::protocol;
-
-#[path = "mod.rs"]
-pub mod engine;
+pub mod access;
+pub mod active_controller;
+pub mod api;
+pub mod broker;
+pub mod config;
+pub mod controller;
+pub mod coordinator;
+pub mod data_loss;
+pub mod group;
+pub mod io;
+pub mod lifecycle;
+pub mod log;
+pub mod mutant;
+pub mod observe;
+pub mod panics;
+pub mod pattern;
+pub mod prng;
+pub mod producer_ids;
+pub mod quorum;
+pub mod quota;
+pub mod replica;
+pub mod rpc;
+pub mod share;
+pub mod telemetry;
+#[cfg(test)]
+pub mod testing;
+pub mod time;
+pub mod txn;

@@ -4,18 +4,18 @@
 //! A broker whose store was not closed cleanly registers without its former epoch, and the controller removes it from
 //! ISR and ELR (KIP-966).
 
-use crate::engine::config::BrokerConfig;
-use crate::engine::controller::BrokerRequest;
-use crate::engine::data_loss::StoreLosses;
-use crate::engine::io::{Ctx, StorageOp, Wake};
-use crate::engine::observe::EventKind;
-use crate::engine::replica::damaged::DamageTracker;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::{
+use crate::config::BrokerConfig;
+use crate::controller::BrokerRequest;
+use crate::data_loss::StoreLosses;
+use crate::io::{Ctx, StorageOp, Wake};
+use crate::observe::EventKind;
+use crate::replica::damaged::DamageTracker;
+use crate::time::Instant;
+use bytes::Bytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerResponse, RegisterBrokerRequest, RegisterBrokerResponse,
 };
-use bytes::Bytes;
 
 /// The broker epoch of the last registration. After a clean shutdown it proves that no records were lost.
 const EPOCH_KEY: &str = "broker/epoch";
@@ -108,7 +108,7 @@ impl BrokerLifecycle {
     }
 
     /// The next request to the controller, if one is due. `applied_end` is the end of the applied metadata.
-    pub(in crate::engine) fn poll(
+    pub(crate) fn poll(
         &mut self,
         now: Instant,
         config: &BrokerConfig,
@@ -199,7 +199,7 @@ impl BrokerLifecycle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::testing::Harness;
+    use crate::testing::Harness;
 
     #[test]
     fn a_clean_shutdown_before_registration_does_not_hide_an_earlier_crash() {

@@ -5,7 +5,7 @@
 //! value, with its effect, its source and the rules that have to find it.
 //!
 //! A live host cannot plant a bug: only the simulator calls
-//! [`ClusterConfig::with_mutant`](crate::engine::config::ClusterConfig::with_mutant), no setting does, and a live host
+//! [`ClusterConfig::with_mutant`](crate::config::ClusterConfig::with_mutant), no setting does, and a live host
 //! refuses the command `plant`.
 
 /// A planted bug.

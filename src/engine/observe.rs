@@ -1,24 +1,24 @@
 //! The reports of a broker: events as they happen, and snapshots on request. Events show changes; snapshots are the
 //! exact state.
 
-use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::failure::LoginError;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::snapshot::GroupSnapshot;
-use crate::engine::io::Wake;
-use crate::engine::log::{CleanerStats, ProducerSummary};
-use crate::engine::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision};
-use crate::engine::quota::image::{QuotaKey, QuotaLimit};
-use crate::engine::share::snapshot::SharePartitionSnapshot;
-use crate::engine::time::Instant;
-use crate::engine::txn::snapshot::TransactionSnapshot;
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
-use crate::protocol::sasl::SaslMechanism;
+use crate::access::acl::{Operation, ResourceType};
+use crate::access::failure::LoginError;
+use crate::controller::image::MetadataImage;
+use crate::group::snapshot::GroupSnapshot;
+use crate::io::Wake;
+use crate::log::{CleanerStats, ProducerSummary};
+use crate::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision};
+use crate::quota::image::{QuotaKey, QuotaLimit};
+use crate::share::snapshot::SharePartitionSnapshot;
+use crate::time::Instant;
+use crate::txn::snapshot::TransactionSnapshot;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
+use kafkarium_protocol::sasl::SaslMechanism;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-pub use crate::protocol::peer::EventId;
+pub use kafkarium_protocol::peer::EventId;
 
 /// An event on a broker.
 #[derive(Debug, Clone, PartialEq)]

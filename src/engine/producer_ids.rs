@@ -1,10 +1,10 @@
 //! Producer ids for idempotent producers: a broker has a block of them from the controller, and requests the next block
 //! when it is used up (Kafka's `RPCProducerIdManager`). Meanwhile requests wait.
 
-use crate::engine::io::RequestToken;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::AllocateProducerIdsResponse;
+use crate::io::RequestToken;
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::AllocateProducerIdsResponse;
 use std::collections::VecDeque;
 
 /// A broker's current block of producer ids, and the requests that wait for the next block.

@@ -1,10 +1,10 @@
 //! Requests in flight to other brokers, with their receivers and timeouts. A response that is late, repeated or from
 //! another broker is dropped. There are no retries here: the sender decides what follows an error.
 
-use crate::engine::io::{Ctx, RequestToken, Wake};
-use crate::engine::time::Instant;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use crate::io::{Ctx, RequestToken, Wake};
+use crate::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The part of the broker that gets the response.

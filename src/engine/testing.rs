@@ -6,12 +6,12 @@
 //!
 //! Not here: files, faults and memory limits, which the hosts' stores have.
 
-use crate::engine::io::{Ctx, Effect, LogInfo, LogRead, LogStore, ReadError, SequenceCounters, StorageOp};
-use crate::engine::prng::Prng;
-use crate::engine::time::{Instant, WallTime};
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::ids::{BrokerId, LogId};
+use crate::io::{Ctx, Effect, LogInfo, LogRead, LogStore, ReadError, SequenceCounters, StorageOp};
+use crate::prng::Prng;
+use crate::time::{Instant, WallTime};
 use bytes::Bytes;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{BrokerId, LogId};
 use proptest::test_runner::Config as ProptestConfig;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
@@ -316,8 +316,8 @@ impl Harness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::ids::PartitionId;
-    use crate::protocol::records::BatchBuilder;
+    use kafkarium_protocol::ids::PartitionId;
+    use kafkarium_protocol::records::BatchBuilder;
 
     const LOG: LogId = LogId(4);
 

@@ -6,9 +6,9 @@
 //! Not here: the commands, and access control (`guard`).
 
 use super::exchange::{HttpError, HttpRequest};
-use crate::common::language::{JsonReply, run_line};
-use crate::common::picture::cluster_api::ClusterApi;
 use hyper::{StatusCode, header};
+use kafkarium_command::{JsonReply, run_line};
+use kafkarium_observer::cluster_api::ClusterApi;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tokio::sync::Semaphore;

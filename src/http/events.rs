@@ -7,8 +7,8 @@
 //! Not here: the content of an event (`ClusterApi::events_after`).
 
 use super::exchange::BodyStream;
-use crate::common::picture::cluster_api::{ClusterApi, EventPage};
 use hyper::body::Bytes;
+use kafkarium_observer::cluster_api::{ClusterApi, EventPage};
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -207,7 +207,7 @@ impl BodyStream for EventStream {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::cluster_api::JsonEvent;
+    use kafkarium_observer::cluster_api::JsonEvent;
 
     fn page(moments: std::ops::Range<u64>) -> EventPage {
         let event = |at_ms| JsonEvent { at_ms, json: json!({ "at_ms": at_ms }) };

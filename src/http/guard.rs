@@ -8,11 +8,11 @@
 //! Not here: the requests. Commands also need their own content type (`command`).
 
 use super::exchange::HttpError;
-use crate::client::secret::Secret;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::header::{self, HeaderName};
 use hyper::{HeaderMap, StatusCode, Uri};
+use kafkarium_client::secret::Secret;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use std::net::IpAddr;
 

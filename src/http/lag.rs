@@ -8,7 +8,7 @@
 //!
 //! Not here: the lag in records, which needs no history.
 
-use crate::common::picture::cluster_api::ClusterReport;
+use kafkarium_observer::cluster_api::ClusterReport;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -82,7 +82,7 @@ fn add_sample(samples: &mut Vec<Sample>, sample: Sample) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::cluster_api::PartitionReport;
+    use kafkarium_observer::cluster_api::PartitionReport;
 
     fn report(at_ms: u64, end: i64) -> ClusterReport {
         let partition = PartitionReport {

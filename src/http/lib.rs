@@ -1,9 +1,28 @@
-//! The crate of a layer: re-exports the layers below it, so that a path is the same in every crate. `mod.rs` describes the layer.
-// Banned in the pure core alone.
+//! The HTTP API of a cluster: commands, state, events, and metrics for Prometheus.
+//!
+//! A host passes its [`ClusterApi`] to [`HttpServer::start`], and gets the address of the server. A schema registry has its own address
+//! ([`HttpServer::start_registry`]), because its clients expect fixed paths.
+//!
+//! Invariants: the server does not slow the cluster down. It has its own thread, concurrent requests share one snapshot, and all readers of events
+//! share one ring buffer. Everything from outside has a limit: connections, headers, bodies, concurrent commands, and the time for each. Web pages in
+//! a browser have no access (`guard`).
+//!
+//! Not here: the state of a cluster (`census`), hosts, and the command line.
+// Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub use kafkarium_client::client;
-pub use kafkarium_common::common;
+mod command;
+mod events;
+mod exchange;
+mod guard;
+mod lag;
+pub mod metrics;
+mod routes;
+mod schema_registry;
+mod server;
 
-#[path = "mod.rs"]
-pub mod http;
+pub use routes::{OPENAPI_JSON, list_endpoints};
+pub use server::HttpServer;
+
+#[cfg(doc)]
+use kafkarium_observer::cluster_api::ClusterApi;

@@ -9,7 +9,7 @@
 //! Not here: the source of the values (`census`).
 
 use super::lag::WatermarkHistory;
-use crate::common::picture::cluster_api::{BrokerReport, ClusterReport, Latency, PartitionReport};
+use kafkarium_observer::cluster_api::{BrokerReport, ClusterReport, Latency, PartitionReport};
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 
@@ -144,7 +144,7 @@ fn controller(source: &MetricSource, out: &mut SampleWriter, value: impl Display
 fn offsets_by_topic(
     source: &MetricSource,
     out: &mut SampleWriter,
-    value: impl Fn(&crate::common::picture::cluster_api::OffsetReport) -> Option<u64>,
+    value: impl Fn(&kafkarium_observer::cluster_api::OffsetReport) -> Option<u64>,
 ) {
     for group in &source.report.groups {
         for of_topic in group.offsets.chunk_by(|one, next| one.topic == next.topic) {
@@ -418,7 +418,7 @@ pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::cluster_api::{GroupReport, MemberReport, OffsetReport, ReplicaReport};
+    use kafkarium_observer::cluster_api::{GroupReport, MemberReport, OffsetReport, ReplicaReport};
     use std::sync::Arc;
 
     fn partition(topic: &str, leader: Option<i32>, isr: &[i32]) -> PartitionReport {

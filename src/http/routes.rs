@@ -14,12 +14,12 @@ use super::exchange::{
 use super::guard::AccessGuard;
 use super::lag::WatermarkHistory;
 use super::metrics;
-use crate::common::language::{Command, PipelineRecordsArgs, Reply};
-use crate::common::picture::cluster_api::{ClusterApi, ClusterReport, NameFilter, ReportScope, TopicLedger};
-use crate::common::picture::view::LedgerView;
 use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
 use hyper::{Method, StatusCode};
+use kafkarium_command::{Command, PipelineRecordsArgs, Reply};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, NameFilter, ReportScope, TopicLedger};
+use kafkarium_observer::view::LedgerView;
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};

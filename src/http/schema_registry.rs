@@ -4,19 +4,19 @@
 //! Invariants: access control is that of the HTTP API (`guard`). An invalid request gets an error code and a sentence.
 //! A request that waits for brokers does not delay others.
 //!
-//! Not here: the registry itself (`common::schemas`).
+//! Not here: the registry itself (`kafkarium_schemas`).
 
 use super::exchange::{
     self, HttpRequest, HttpService, Response, ResponseFuture, Route, RouteError, dispatch, response, with_allow_header,
 };
 use super::guard::AccessGuard;
-use crate::common::schemas::registry::{
+use hyper::body::Incoming;
+use hyper::{Method, StatusCode};
+use kafkarium_schemas::registry::{
     DeletedFilter, LENIENT, RegisterRequest, RegistryError, RegistryMode, RegistryState as Known, SchemaRegistry,
     SchemaVersion, SubjectConfig, policy_name,
 };
-use crate::common::schemas::{CompatibilityLevel, Json, SchemaKind, SchemaSource};
-use hyper::body::Incoming;
-use hyper::{Method, StatusCode};
+use kafkarium_schemas::{CompatibilityLevel, Json, SchemaKind, SchemaSource};
 use std::sync::Arc;
 
 /// The registry's type of JSON.

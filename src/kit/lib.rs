@@ -1,10 +1,513 @@
-//! The crate of a layer: re-exports the layers below it, so that a path is the same in every crate. `mod.rs` describes the layer.
-// Banned in the pure core alone.
+//! A cluster of real brokers in a Rust test, with faults: [`Cluster`].
+//!
+//! Every method returns when its effect is complete. In async code it blocks the thread of its caller, so a test whose spawned tasks have to continue
+//! meanwhile needs `#[tokio::test(flavor = "multi_thread")]`.
+//!
+//! Invariants: clusters in one process or in several do not affect each other. Nothing remains of a cluster when [`Cluster`] is dropped or its
+//! process is killed.
+//!
+//! Not here: the behaviour of a cluster (`cluster::hosts::live`), and the kits for other languages, which have the same methods (`kits`).
+// Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub use kafkarium_cluster::cluster;
-pub use kafkarium_common::common;
-pub use kafkarium_engine::engine;
+use kafkarium_cluster::control_socket::ControlServer;
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::listeners;
+use kafkarium_cluster::live::LiveCluster;
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, ListenerOptions};
+use kafkarium_command::values::Setting;
+use kafkarium_command::{CommandExecutor, Reply, parse_line};
+use kafkarium_observer::cluster_api::{ClusterApi, NameFilter, ReportScope};
+use kafkarium_text::escape;
+use serde_json::Value;
+use std::fmt::{self, Display};
+use std::fs::{self, OpenOptions};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Write};
+use std::panic::resume_unwind;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 
-#[path = "mod.rs"]
-pub mod kit;
+pub use kafkarium_cluster::options::Durability;
+pub use kafkarium_engine::config::Timing;
+
+/// How long brokers may take to start; on an idle machine it is a tenth of a second.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the ledger waits for partitions without a leader.
+const LEDGER_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How many events the report of a failed test shows.
+const EVENTS_SHOWN: usize = 40;
+/// Random seeds have at most six digits, so that they are easy to type.
+const RANDOM_SEED_MAX: u64 = 1_000_000;
+/// Longer than any test takes.
+const CHAOS_MAX: &str = "1h";
+/// Names the folder of recordings, for every kit.
+const RECORDINGS_ENV: &str = "KAFKARIUM_RECORDINGS";
+/// So many letters of a recording's name are the test's: a file's name has 255 bytes at most.
+const NAME_MAX: usize = 50;
+
+/// Why a cluster did not do what it was asked to.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// It did not start.
+    #[error("the cluster did not start: {0}")]
+    Start(Box<dyn std::error::Error + Send + Sync>),
+    /// It refused a command, or the command is none.
+    #[error("`{line}`: {reason}")]
+    Refused {
+        /// The command.
+        line: String,
+        /// What the cluster said.
+        reason: String,
+    },
+    /// Something did not happen in the time given.
+    #[error("`{line}`: {reason}")]
+    TimedOut {
+        /// The command.
+        line: String,
+        /// How things were at the end.
+        reason: String,
+    },
+    /// There is no topic of this name.
+    #[error("there is no topic {0}")]
+    NoTopic(String),
+    /// Nobody leads a partition: whether its records are lost cannot be said.
+    #[error("{unchecked} of {acked} records of {topic} cannot be looked for")]
+    Unchecked {
+        topic: String,
+        /// Records that were acknowledged.
+        acked: u64,
+        /// Of those, records that could not be looked for.
+        unchecked: u64,
+    },
+    /// What the cluster saw could not be written to a file.
+    #[error("{}: {reason}", path.display())]
+    Keep {
+        /// The file, or the folder that it was to be in.
+        path: PathBuf,
+        /// What the disk said.
+        reason: io::Error,
+    },
+}
+
+/// The result of a command.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Answer {
+    /// For people.
+    pub text: String,
+    /// The same for programs; `null` if there is nothing to tell.
+    pub data: Value,
+}
+
+/// How many records were acknowledged to producers, and how many of them are lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Ledger {
+    /// How many there are.
+    pub acked: u64,
+    /// How many of them can no longer be read.
+    pub lost: u64,
+}
+
+/// The options of a cluster. The default is three brokers with short timeouts that keep records in memory.
+#[derive(Debug, Clone)]
+#[must_use = "`start` starts it"]
+pub struct Builder {
+    options: ClusterOptions,
+}
+
+/// A running cluster, which stops when it is dropped. It prints its last events if the test panics or a command has
+/// failed. A panic also saves a recording.
+pub struct Cluster {
+    bootstrap: String,
+    /// The last fact of its start.
+    start_event: u64,
+    has_error: AtomicBool,
+    /// Of the faults at random that it had.
+    seeds: Mutex<Vec<u64>>,
+    /// `None` while it is dropped.
+    running: Option<RunningCluster>,
+}
+
+/// What ends with a cluster, in this order.
+struct RunningCluster {
+    /// Lets `kafkarium ctl` and `kafkarium attach` in, for who stops in a debugger.
+    control: Option<ControlServer>,
+    api: Arc<dyn ClusterApi>,
+    live: LiveCluster,
+}
+
+/// A fault that lasts until this is dropped. Dropping ignores errors; [`Fault::end`] returns them.
+#[must_use = "the fault ends when this is dropped"]
+#[derive(Debug)]
+pub struct Fault<'a> {
+    cluster: &'a Cluster,
+    /// The command that ends it; `None` once it has.
+    end: Option<String>,
+}
+
+/// Random faults that last until this is dropped. Dropping ignores a failed recovery; [`Chaos::end`] returns it.
+#[must_use = "the faults end when this is dropped"]
+#[derive(Debug)]
+pub struct Chaos<'a> {
+    cluster: &'a Cluster,
+    line: String,
+    /// The thread that injects and heals the faults; `None` once all are healed.
+    chaos_thread: Option<JoinHandle<Reply>>,
+}
+
+impl Builder {
+    /// How many brokers, 1 to 9.
+    pub fn brokers(mut self, count_ledger: u8) -> Builder {
+        self.options.brokers = count_ledger;
+        self
+    }
+
+    /// [`Timing::Kafka`] for tests that depend on Kafka's own timeouts.
+    pub fn timing(mut self, timing: Timing) -> Builder {
+        self.options.timing = timing;
+        self
+    }
+
+    /// When a record counts as written; faults of disks need [`Durability::Process`].
+    pub fn durability(mut self, durability: Durability) -> Builder {
+        self.options.durability = durability;
+        self
+    }
+
+    /// A setting of the brokers by Kafka's name, as `"min.insync.replicas"`.
+    pub fn setting(mut self, key: impl Into<String>, value: impl Display) -> Builder {
+        self.options.settings.push(Setting { key: key.into(), value: value.to_string() });
+        self
+    }
+
+    /// Gives each broker a port with TLS, logins and rights beside the plain one: [`Cluster::secured`] has what clients need there.
+    pub fn secure(mut self) -> Builder {
+        self.options.is_secure = true;
+        self.options.listeners = vec![ListenerOptions::secure(None, 0)];
+        self
+    }
+
+    /// Starts it on free ports, and waits until it takes records.
+    ///
+    /// # Errors
+    /// [`Error::Start`] with what is wrong with a setting, or what the operating system refuses.
+    pub fn start(self) -> Result<Cluster, Error> {
+        on_own_thread(|| self.start_blocking()).map_err(Error::Start)
+    }
+
+    fn start_blocking(self) -> Result<Cluster, Box<dyn std::error::Error + Send + Sync>> {
+        let options = listeners::apply_listener_configs(self.options)?;
+        options.validate()?;
+        let mut data = DataDir::open(&options.data_location)?;
+        let socket = data.default_socket();
+        data.record_holder(Some(socket.clone()))?;
+        let live = LiveCluster::start(options, data)?;
+        live.wait_ready(START_TIMEOUT)?;
+        live.wait_for_leaders();
+        live.create_users()?;
+        // The test needs none, and the path of its folder may be too long for one.
+        let control = ControlServer::bind(&socket, Arc::new(live.clone())).ok();
+        let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
+        let (bootstrap, api) = (live.bootstrap_servers(), live.api());
+        let running = Some(RunningCluster { control, api, live });
+        Ok(Cluster { bootstrap, start_event, has_error: AtomicBool::new(false), seeds: Mutex::default(), running })
+    }
+}
+
+impl Cluster {
+    /// Starts three brokers on free ports, and waits until they take records.
+    ///
+    /// # Errors
+    /// [`Error::Start`] if the operating system refuses.
+    pub fn start() -> Result<Cluster, Error> {
+        Cluster::builder().start()
+    }
+
+    /// For another cluster: `Cluster::builder().brokers(5).start()`.
+    pub fn builder() -> Builder {
+        let (data_location, durability) = (DataLocation::Ephemeral, Durability::Memory);
+        Builder { options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() } }
+    }
+
+    /// The bootstrap servers, as clients want them.
+    pub fn bootstrap(&self) -> &str {
+        &self.bootstrap
+    }
+
+    /// The secured bootstrap servers, and the folder with the settings of the users `admin`, `app` and `reader` for each kind of client: `None`
+    /// unless it was started with [`Builder::secure`].
+    pub fn secured(&self) -> Option<(String, PathBuf)> {
+        self.running().live.secure_endpoint()
+    }
+
+    /// Makes a topic; each partition has a replica on every broker, up to three.
+    ///
+    /// # Errors
+    /// [`Error::Refused`], as for every word without errors of its own.
+    pub fn topic(&self, name: &str, partitions: u32) -> Result<(), Error> {
+        self.run(&format!("topic create {name} --partitions {partitions}")).map(drop)
+    }
+
+    /// Kills brokers (`2`, `"leader of orders-0"`, `"controller"`), and starts them again afterwards.
+    pub fn killed(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
+        let brokers = self.run_for_brokers(&format!("kill {brokers_spec}"))?;
+        Ok(self.fault_until(format!("start {brokers}")))
+    }
+
+    /// Lets brokers hang meanwhile: connected, and silent.
+    pub fn suspended(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
+        let brokers = self.run_for_brokers(&format!("suspend {brokers_spec}"))?;
+        Ok(self.fault_until(format!("resume {brokers}")))
+    }
+
+    /// Loses meanwhile everything that is sent over a link: `"1 clients"`, `"1 2,3"`.
+    pub fn cut(&self, link: &str) -> Result<Fault<'_>, Error> {
+        self.run(&format!("link cut {link}"))?;
+        Ok(self.fault_until(format!("link heal {link}")))
+    }
+
+    /// Delivers meanwhile everything that is sent over a link so much later.
+    pub fn delayed(&self, link: &str, by: Duration) -> Result<Fault<'_>, Error> {
+        self.run(&format!("link delay {link} {}ms", by.as_millis()))?;
+        Ok(self.fault_until(format!("link heal {link}")))
+    }
+
+    /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`.
+    pub fn drop_next(&self, message: &str) -> Result<(), Error> {
+        self.run(&format!("drop next {message}")).map(drop)
+    }
+
+    /// Stops brokers in order and starts them again, one after the other.
+    pub fn restart(&self, brokers_spec: impl Display) -> Result<(), Error> {
+        self.run(&format!("restart {brokers_spec}")).map(drop)
+    }
+
+    /// Ends every fault, and starts what is down.
+    pub fn heal(&self) -> Result<(), Error> {
+        self.run("heal").map(drop)
+    }
+
+    /// Breaks things at random until what this gives is dropped, one at a time; then everything is mended. A seed breaks the same things again in
+    /// the same order: `chaos(4711)`. With `chaos(None)` one is drawn, which the report of a failed test has.
+    pub fn chaos(&self, seed: impl Into<Option<u64>>) -> Chaos<'_> {
+        let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
+        self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
+        let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
+        let (live, command) = (self.running().live.clone(), parse_line(&line).expect("a line of ours"));
+        Chaos { cluster: self, line, chaos_thread: Some(thread::spawn(move || live.execute(command))) }
+    }
+
+    /// Waits until something is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`.
+    ///
+    /// # Errors
+    /// [`Error::TimedOut`] if it is not within the time given, with how things are.
+    pub fn wait(&self, condition: &str, within: Duration) -> Result<(), Error> {
+        self.run(&format!("wait {condition} --within {}ms", within.as_millis())).map(drop)
+    }
+
+    /// Says what became of the records that were acknowledged. Every one of them is looked for: while nobody leads a partition this has to wait,
+    /// for ten seconds at most.
+    ///
+    /// # Errors
+    /// [`Error::NoTopic`], or [`Error::Unchecked`] if nobody leads a partition.
+    pub fn ledger(&self, topic: &str) -> Result<Ledger, Error> {
+        self.record_error(on_own_thread(|| self.count_ledger(topic, Instant::now() + LEDGER_TIMEOUT)))
+    }
+
+    /// Carries out any line of the command language: `"link lose 1 2 20%"`.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] with the cluster's reason, or [`Error::TimedOut`].
+    pub fn run(&self, line: &str) -> Result<Answer, Error> {
+        let reply = match parse_line(line) {
+            Ok(command) => on_own_thread(|| self.running().live.execute(command)),
+            Err(error) => Reply::failed(error.to_string()),
+        };
+        self.record_error(to_result(line, reply))
+    }
+
+    /// The cluster's last events since it was ready, one per line, after the seeds of [`Cluster::chaos`].
+    pub fn facts(&self) -> Vec<String> {
+        let facts = on_own_thread(|| self.running().api.events_after(self.start_event, Duration::ZERO)).events;
+        let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let last = facts[facts.len().saturating_sub(EVENTS_SHOWN)..].iter().map(|event| format_event(&event.json));
+        seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
+    }
+
+    /// Writes what the cluster saw to a file whose name begins with this one, and tells its path: `kafkarium open` shows it. It is in the folder
+    /// that the variable `KAFKARIUM_RECORDINGS` names, or in one for temporary files.
+    ///
+    /// # Errors
+    /// [`Error::Keep`] with what the disk says.
+    pub fn keep(&self, name: &str) -> Result<PathBuf, Error> {
+        let named = std::env::var_os(RECORDINGS_ENV).filter(|folder| !folder.is_empty());
+        let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
+        let failed = |path: &Path, reason| Error::Keep { path: path.to_owned(), reason };
+        let recording = on_own_thread(|| self.running().api.recording())
+            .map_err(|message| failed(&folder, io::Error::other(message)))?;
+        fs::create_dir_all(&folder).map_err(|error| failed(&folder, error))?;
+        let path = folder.join(recording_name(name));
+        let file = OpenOptions::new().write(true).create_new(true).open(&path);
+        file.and_then(|mut file| file.write_all(&recording)).map_err(|error| failed(&path, error))?;
+        Ok(path)
+    }
+
+    fn running(&self) -> &RunningCluster {
+        self.running.as_ref().expect("it runs until it is dropped")
+    }
+
+    /// Runs a command, and returns the ids of the brokers that it affected.
+    fn run_for_brokers(&self, line: &str) -> Result<String, Error> {
+        let output = self.run(line)?;
+        let brokers = output.data["brokers"].as_array().expect("a command about brokers names them");
+        Ok(brokers.iter().map(Value::to_string).collect::<Vec<_>>().join(" "))
+    }
+
+    fn fault_until(&self, end: String) -> Fault<'_> {
+        Fault { cluster: self, end: Some(end) }
+    }
+
+    fn count_ledger(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
+        let RunningCluster { live, api, .. } = self.running();
+        let scope = ReportScope { partitions: NameFilter::One(topic.to_owned()), groups: NameFilter::None };
+        if api.report(&scope).partitions.is_empty() {
+            return Err(Error::NoTopic(topic.to_owned()));
+        }
+        let mut version = 0;
+        loop {
+            let counts = api.ledger().unwrap_or_default().into_iter().find(|one| one.topic == topic);
+            // Nobody has written to it yet.
+            let Some(counts) = counts else { return Ok(Ledger::default()) };
+            if counts.unchecked == 0 {
+                return Ok(Ledger { acked: counts.acked, lost: counts.lost });
+            }
+            if Instant::now() >= until {
+                return Err(Error::Unchecked { topic: counts.topic, acked: counts.acked, unchecked: counts.unchecked });
+            }
+            version = live.wait_for_change(version, POLL_INTERVAL);
+        }
+    }
+
+    /// Remembers a refusal: a test that ends with `?` fails without a panic.
+    fn record_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+        self.has_error.fetch_or(result.is_err(), Ordering::Relaxed);
+        result
+    }
+}
+
+impl fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cluster").field("bootstrap", &self.bootstrap).finish_non_exhaustive()
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if thread::panicking() || self.has_error.load(Ordering::Relaxed) {
+            // The test's runner keeps this for the report of a test that has failed.
+            eprintln!("What the cluster saw:\n{}", escape::controls(self.facts().join("\n").as_bytes()));
+        }
+        if thread::panicking() {
+            let test = thread::current().name().unwrap_or("cluster").to_owned();
+            match self.keep(&test) {
+                Ok(path) => eprintln!("Look at it: kafkarium open {}", path.display()),
+                Err(error) => eprintln!("No recording: {error}"),
+            }
+        }
+        let running = self.running.take();
+        on_own_thread(|| {
+            if let Some(RunningCluster { control, api, live }) = running {
+                drop(control);
+                live.shut_down();
+                drop((api, live));
+            }
+        });
+    }
+}
+
+impl Fault<'_> {
+    /// Ends the fault now.
+    ///
+    /// # Errors
+    /// [`Error::Refused`], as when a broker does not start again.
+    pub fn end(mut self) -> Result<(), Error> {
+        self.end.take().map_or(Ok(()), |line| self.cluster.run(&line).map(drop))
+    }
+}
+
+impl Drop for Fault<'_> {
+    fn drop(&mut self) {
+        if let Some(line) = self.end.take() {
+            // Its cluster tells at its end that something was refused.
+            let _ = self.cluster.run(&line);
+        }
+    }
+}
+
+impl Chaos<'_> {
+    /// Ends the faults now, and waits until everything is mended.
+    ///
+    /// # Errors
+    /// [`Error::TimedOut`] with the seed if the cluster did not recover from one.
+    pub fn end(mut self) -> Result<(), Error> {
+        on_own_thread(|| self.heal_and_join())
+    }
+
+    fn heal_and_join(&mut self) -> Result<(), Error> {
+        let chaos_thread = self.chaos_thread.take().expect("it ends once");
+        while !chaos_thread.is_finished() {
+            // It may not have begun yet, and then goes on after the first.
+            let _ = self.cluster.running().live.execute(parse_line("heal").expect("a command"));
+            thread::sleep(POLL_INTERVAL);
+        }
+        let reply = chaos_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
+        self.cluster.record_error(to_result(&self.line, reply)).map(drop)
+    }
+}
+
+impl Drop for Chaos<'_> {
+    fn drop(&mut self) {
+        if self.chaos_thread.is_some() {
+            // Its cluster tells at its end that it did not recover.
+            let _ = on_own_thread(|| self.heal_and_join());
+        }
+    }
+}
+
+fn to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
+    match reply {
+        Reply::Done { text, data } => Ok(Answer { text, data }),
+        Reply::Failed { reason, exit_code: Reply::TIMED_OUT } => Err(Error::TimedOut { line: line.to_owned(), reason }),
+        Reply::Failed { reason, .. } => Err(Error::Refused { line: line.to_owned(), reason }),
+    }
+}
+
+/// A name that no other recording has, with nothing in it that a folder or a shell takes for something else.
+fn recording_name(of: &str) -> String {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let is_plain = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
+    let plain: String =
+        of.chars().map(|character| if is_plain(character) { character } else { '-' }).take(NAME_MAX).collect();
+    let moment = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
+    format!("{plain}-{moment}-{}-{}.krec", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Does something on a thread of its own. A test's thread may belong to a tokio runtime, where another one can neither be waited for nor dropped.
+fn on_own_thread<T: Send>(what: impl FnOnce() -> T + Send) -> T {
+    thread::scope(|scope| scope.spawn(what).join()).unwrap_or_else(|panic| resume_unwind(panic))
+}
+
+/// Formats an event: `   1.204 s  isr_changed  broker=1 isr=[1,2] partition=orders-0`.
+fn format_event(event: &Value) -> String {
+    let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let is_shown = |name: &str| !["at_ms", "event", "fact", "what", "id", "cause"].contains(&name);
+    let fields = event.as_object().into_iter().flatten().filter(|(name, value)| is_shown(name) && !value.is_null());
+    let fields: Vec<String> = fields.map(|(name, value)| format!("{name}={}", plain(value))).collect();
+    let name = event.get("fact").unwrap_or(&event["event"]);
+    format!("{:8.3} s  {}  {}", event["at_ms"].as_f64().unwrap_or(0.0) / 1000.0, plain(name), fields.join(" "))
+}

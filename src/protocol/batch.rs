@@ -4,7 +4,7 @@
 //! A [`Batch`] is two shared pieces, header and body. Base offset and leader epoch are not covered by the CRC, so a
 //! leader writes a new header and keeps the body by reference. `records.rs` decodes records.
 
-use crate::protocol::error::ErrorCode;
+use crate::error::ErrorCode;
 use bytes::{BufMut, Bytes, BytesMut};
 use core::fmt;
 

@@ -3,11 +3,11 @@
 //! Invariant: `kafka-protocol` only decodes bytes that were checked first, because it allocates the lengths that a
 //! message claims. An unsupported API or version is refused here, with the reason for the connection.
 
-use crate::protocol::api::{ApiKey, for_each_admin_api, for_each_api};
-use crate::protocol::fetch::{self, FetchReply};
-use crate::protocol::messages::*;
-use crate::protocol::schema::Schema;
-use crate::protocol::{newer_versions, schema, topic_ids, walk};
+use crate::api::{ApiKey, for_each_admin_api, for_each_api};
+use crate::fetch::{self, FetchReply};
+use crate::messages::*;
+use crate::schema::Schema;
+use crate::{newer_versions, schema, topic_ids, walk};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use core::net::IpAddr;
 use kafka_protocol::messages as m;

@@ -4,7 +4,7 @@
 //! Invariant: decompression holds [`MAX_DECOMPRESSED_BYTES`] of output at most, and never allocates a claimed size before
 //! it is checked. Code that only inspects compressed data ([`Compression::with_decompressed`]) reuses the same buffer.
 
-use crate::protocol::records::RecordError;
+use crate::records::RecordError;
 use bytes::Bytes;
 use lz4_flex::frame::{BlockMode, FrameDecoder, FrameEncoder, FrameInfo};
 use std::cell::Cell;

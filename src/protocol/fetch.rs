@@ -4,9 +4,9 @@
 //! Tests compare it with `kafka-protocol`'s decoder for every version. An empty partition has records of length 0,
 //! never null, because librdkafka refuses null.
 
-use crate::protocol::batch::{Batch, BatchError, HEADER_SIZE};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, EpochEnd, LeaderHint, TopicId};
+use crate::batch::{Batch, BatchError, HEADER_SIZE};
+use crate::error::ErrorCode;
+use crate::ids::{BrokerId, EpochEnd, LeaderHint, TopicId};
 use bytes::{BufMut, Bytes, BytesMut};
 
 /// The response to Fetch.
@@ -357,7 +357,7 @@ fn complete_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::batch::BatchHeader;
+    use crate::batch::BatchHeader;
     use kafka_protocol::messages::FetchResponse;
     use kafka_protocol::protocol::Decodable;
 

@@ -3,10 +3,10 @@
 //! The number of fields is limited by the caller. A malformed frame returns the fields before the error, and the
 //! reason. Record batches are not decoded here, but in `records.rs`.
 
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{self, DecodeError};
-use crate::protocol::schema::{self, FieldType, Schema};
-use crate::protocol::walk::{self, FieldVisitor, WalkError};
+use crate::api::ApiKey;
+use crate::codec::{self, DecodeError};
+use crate::schema::{self, FieldType, Schema};
+use crate::walk::{self, FieldVisitor, WalkError};
 use std::ops::Range;
 
 /// The fields of one frame, in their order.
@@ -159,7 +159,7 @@ impl FieldVisitor for FieldTreeBuilder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::codec::{Request, RequestHeader, encode_request};
+    use crate::codec::{Request, RequestHeader, encode_request};
     use bytes::Bytes;
     use kafka_protocol::messages::MetadataRequest;
     use kafka_protocol::messages::metadata_request::MetadataRequestTopic;

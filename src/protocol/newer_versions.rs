@@ -7,10 +7,10 @@
 //!
 //! Invariant: bytes are checked before they are read.
 
-use crate::protocol::api::ApiKey;
-use crate::protocol::messages::put_varint;
-use crate::protocol::schema::{FieldType, Schema};
-use crate::protocol::walk::{self, FieldVisitor};
+use crate::api::ApiKey;
+use crate::messages::put_varint;
+use crate::schema::{FieldType, Schema};
+use crate::walk::{self, FieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::Range;
 
@@ -354,7 +354,7 @@ fn read_varint(bytes: &[u8]) -> Option<(u32, &[u8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::codec::{
+    use crate::codec::{
         Request, RequestHeader, Response, decode_request, decode_response, encode_request, encode_response,
     };
     use kafka_protocol::messages as m;

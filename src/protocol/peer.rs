@@ -2,11 +2,11 @@
 //! Kafka's inter-broker and quorum APIs, with the same fields and errors; the Wire screen shows them under Kafka's
 //! names.
 
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::{AdminRequest, RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId, EpochEnd, LeaderHint, PartitionId};
-use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
+use crate::batch::Batch;
+use crate::codec::{AdminRequest, RequestHeader, Response};
+use crate::error::ErrorCode;
+use crate::ids::{BrokerId, DirectoryId, EpochEnd, LeaderHint, PartitionId};
+use crate::share_state::{ShareStateRequest, ShareStateResponse};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 //! ReadShareGroupState, WriteShareGroupState, DeleteShareGroupState and ReadShareGroupStateSummary, for one partition
 //! at a time.
 
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::error::ErrorCode;
+use crate::ids::PartitionId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 

@@ -6,7 +6,7 @@
 //!
 //! Not here: which metrics clients send, and how often (`engine/telemetry`).
 
-use crate::protocol::compression::Compression;
+use crate::compression::Compression;
 use serde::{Deserialize, Serialize};
 
 /// The prefix of all metric names.

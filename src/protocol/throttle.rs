@@ -1,6 +1,6 @@
 //! The throttle time in responses (KIP-219). Versions without the field leave it out.
 
-use crate::protocol::codec::Response;
+use crate::codec::Response;
 
 /// The responses that have the field.
 macro_rules! define_throttle {
@@ -48,10 +48,10 @@ define_throttle! {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::api::ApiKey;
-    use crate::protocol::codec::{RequestHeader, decode_response, encode_response};
-    use crate::protocol::error::ErrorCode;
-    use crate::protocol::fetch::FetchReply;
+    use crate::api::ApiKey;
+    use crate::codec::{RequestHeader, decode_response, encode_response};
+    use crate::error::ErrorCode;
+    use crate::fetch::FetchReply;
     use kafka_protocol::messages as m;
 
     #[test]

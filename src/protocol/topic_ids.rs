@@ -6,10 +6,10 @@
 //!
 //! Invariant: bytes are checked before they are read.
 
-use crate::protocol::api::ApiKey;
-use crate::protocol::ids::TopicId;
-use crate::protocol::schema::{FieldType, Schema};
-use crate::protocol::walk::{self, FieldVisitor};
+use crate::api::ApiKey;
+use crate::ids::TopicId;
+use crate::schema::{FieldType, Schema};
+use crate::walk::{self, FieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;

@@ -4,9 +4,9 @@
 //! Every version of this request is answered, because a client sends it before it knows the supported versions
 //! (KIP-511).
 
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{self, DecodeError, EncodedFrame, RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::api::ApiKey;
+use crate::codec::{self, DecodeError, EncodedFrame, RequestHeader, Response};
+use crate::error::ErrorCode;
 use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
 use kafka_protocol::protocol::StrBytes;

@@ -7,7 +7,7 @@
 //! [`validate`] allocates nothing. With a [`FieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
 //! and record batches are not checked.
 
-use crate::protocol::schema::{Field, FieldType, Schema};
+use crate::schema::{Field, FieldType, Schema};
 use std::ops::Range;
 
 /// The maximum number of elements in a request (of arrays of anything but numbers, and unknown tagged fields). Each can
@@ -315,8 +315,8 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::api::ApiKey;
-    use crate::protocol::schema;
+    use crate::api::ApiKey;
+    use crate::schema;
 
     fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WalkError {
         validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS).expect_err("hostile bytes")

@@ -5,13 +5,13 @@
 
 use super::saving;
 use super::theme::ThemeName;
-use crate::common::language::{
+use kafkarium_command::{
     ClientKind, Command, CommandDoc, Completion, CompletionValue, ConsoleCommand, OnOff, SortOrder, parse_line,
     parse_words, split_words,
 };
-use crate::common::lessons::{lesson, lessons};
-use crate::common::picture::lesson_model::Lesson;
-use crate::common::picture::view::{PartitionName, RowSort};
+use kafkarium_lessons::{lesson, lessons};
+use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_observer::view::{PartitionName, RowSort};
 use std::path::{Path, PathBuf};
 
 /// One of the console's own commands.
@@ -171,7 +171,7 @@ pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::language::command_docs;
+    use kafkarium_command::command_docs;
 
     /// The palette shows these examples, so each must be valid.
     #[test]

@@ -25,7 +25,7 @@ use super::widgets::attached;
 use super::widgets::hints::HintRow;
 use super::widgets::timeline;
 use super::{glyphs, header};
-use crate::common::picture::view::{ClockMode, ClusterView, Severity};
+use kafkarium_observer::view::{ClockMode, ClusterView, Severity};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 

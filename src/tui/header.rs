@@ -15,7 +15,7 @@ use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screens::Screen;
 use super::theme::{Background, ColorRole, Theme};
 use super::widgets::attached;
-use crate::common::picture::view::{ClockMode, ClusterView, LessonView, SimulationInfo};
+use kafkarium_observer::view::{ClockMode, ClusterView, LessonView, SimulationInfo};
 use ratatui::layout::Rect;
 
 /// A tab: its screen, its first column, and its text.

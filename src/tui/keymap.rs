@@ -13,8 +13,8 @@ use super::model::Model;
 use super::msg::Cmd;
 use super::screens::{Screen, ScreenSpec};
 use super::update::{self, changes, time};
-use crate::common::picture::view::HostInfo;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_observer::view::HostInfo;
 
 /// What a key does.
 pub type KeyAction = fn(&mut Model) -> Vec<Cmd>;
@@ -392,8 +392,8 @@ pub fn key_for_command(name: &str) -> Option<&'static str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::{AttachedStatus, Capabilities};
-    use crate::tui::screens::records;
+    use crate::screens::records;
+    use kafkarium_observer::view::{AttachedStatus, Capabilities};
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {

@@ -7,8 +7,8 @@
 //! header │ (blank) │ headline │ (ledger) │ heads, table, legend │ timeline │ hints
 //! ```
 
-use crate::common::picture::view::{BrokerCard, BrokerId, BrokerState, PartitionRow};
-use crate::tui::widgets::logbar::BarShape;
+use crate::widgets::logbar::BarShape;
+use kafkarium_observer::view::{BrokerCard, BrokerId, BrokerState, PartitionRow};
 use ratatui::layout::Rect;
 
 /// The smallest size the cluster is drawn at.
@@ -161,7 +161,7 @@ impl FrameLayout {
 /// One broker's column of the matrix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BrokerColumn {
-    /// The index of the broker in [`crate::common::picture::view::ClusterView::brokers`].
+    /// The index of the broker in [`kafkarium_observer::view::ClusterView::brokers`].
     pub index: usize,
     pub broker: BrokerId,
     /// Where the column begins.
@@ -391,7 +391,7 @@ pub fn table_lines(first: usize, total: usize, attention: usize, height: u16, he
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::list::ListState;
+    use crate::list::ListState;
 
     #[test]
     fn groups_have_headings_and_what_is_hidden_is_counted() {

@@ -13,8 +13,8 @@ use super::screens::{ScreenSpec, cluster, learn};
 use super::theme::{ColorDepth, Theme};
 use super::widgets::timeline::TimeAxis;
 use super::{headline, screens};
-use crate::common::language::CommandDoc;
-use crate::common::picture::view::{ClusterView, ExplainSubject, PartitionRow, ViewRequest};
+use kafkarium_command::CommandDoc;
+use kafkarium_observer::view::{ClusterView, ExplainSubject, PartitionRow, ViewRequest};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
@@ -277,7 +277,7 @@ impl Model {
     /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
     /// down, the headline also explains the under-replicated partitions.
     pub fn explain_subject(&self) -> ExplainSubject {
-        use crate::common::picture::view::PartitionSeverity::{Healthy, MissingCopy};
+        use kafkarium_observer::view::PartitionSeverity::{Healthy, MissingCopy};
         let is_down = self.view.health.last_outage.as_ref().is_some_and(|death| death.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
         let has_chosen = self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);

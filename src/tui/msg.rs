@@ -1,12 +1,12 @@
 //! The messages into the pure console, and the commands out of it.
 
-use crate::common::language::{CommandDoc, Completion, ProduceDraft, Reply};
-use crate::common::picture::view::{
+use crate::screens::Screen;
+use crossterm::event::{KeyEvent, MouseEvent};
+use kafkarium_command::{CommandDoc, Completion, ProduceDraft, Reply};
+use kafkarium_observer::view::{
     ClusterView, CommandReply, LessonAction, NewPassword, PredictedEffect, ReadRequest, RequestPreview, SqlState,
     TailBatch, TailStart, TopicSummary,
 };
-use crate::tui::screens::Screen;
-use crossterm::event::{KeyEvent, MouseEvent};
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -5,8 +5,8 @@
 //!
 //! Not here: widths and alignment.
 
-use crate::common::picture::observation::format_time_range;
-use crate::common::picture::view::{ClusterView, TimelineEvent};
+use kafkarium_observer::observation::format_time_range;
+use kafkarium_observer::view::{ClusterView, TimelineEvent};
 
 /// An unknown value.
 pub const UNKNOWN: &str = "–";

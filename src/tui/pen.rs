@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn writes_outside_are_dropped() {
-        use crate::tui::theme::ThemeName;
+        use crate::theme::ThemeName;
         let mut buffer = Buffer::empty(Rect::new(0, 0, 4, 2));
         let theme = Theme::new(ThemeName::Dark);
         let mut pen = Pen { buffer: &mut buffer, theme: &theme };

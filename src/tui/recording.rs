@@ -7,7 +7,7 @@
 //! Not here: the file format (`asciicast`), and when a frame is drawn (`run`).
 
 use super::asciicast::{self, CastRecorder};
-use crate::common::picture::view::ClusterView;
+use kafkarium_observer::view::ClusterView;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, BufWriter, Stdout, Write};

@@ -18,12 +18,10 @@ use super::terminal::{self, Clipboard, Signal, TerminalProbe};
 use super::theme::{self, Theme, ThemeName};
 use super::update::update;
 use super::{commands, screenshot};
-use crate::common::files::saved_queries;
-use crate::common::picture::observation::file::write_new_file;
-use crate::common::picture::view::{
-    ClockMode, ConsoleBackend, LessonAction, SqlState, TailId, ViewChange, ViewRequest,
-};
 use crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers, MouseEventKind};
+use kafkarium_observer::observation::file::write_new_file;
+use kafkarium_observer::view::{ClockMode, ConsoleBackend, LessonAction, SqlState, TailId, ViewChange, ViewRequest};
+use kafkarium_text::saved_queries;
 use ratatui::backend::CrosstermBackend;
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Rect, Size};

@@ -3,9 +3,9 @@
 //! Invariants: an existing file is overwritten only on request. The output of commands in a simulated cluster comes
 //! from a second run with the same seed.
 //!
-//! Not here: the content of the lesson (`common::lessons`), and playing it ([`ReplayFn`]).
+//! Not here: the content of the lesson (`kafkarium_lessons`), and playing it ([`ReplayFn`]).
 
-use crate::common::picture::view::ConsoleBackend;
+use kafkarium_observer::view::ConsoleBackend;
 use std::fs::OpenOptions;
 use std::io::{ErrorKind, Write};
 use std::path::Path;
@@ -43,10 +43,10 @@ pub fn save_lesson(
         return Err(exists_error());
     }
     let history = backend.command_history()?;
-    let draft = history.to_lesson(name)?;
+    let draft = kafkarium_lessons::lesson_from_history(&history, name)?;
     let (text, message) = match history.seed {
         None => (draft, format!("Wrote {shown}; kafkarium play {shown} --live plays it.")),
-        Some(_) if history.lesson_duration() > REPLAY_MAX => {
+        Some(_) if kafkarium_lessons::lesson_duration(&history) > REPLAY_MAX => {
             (draft, format!("Wrote {shown}; kafkarium play {shown} --update puts the answers in."))
         }
         Some(_) => match replay(&shown.to_string(), &draft) {

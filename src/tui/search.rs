@@ -2,7 +2,7 @@
 //!
 //! Not here: the search for commands, which also accepts missing letters (`overlays::palette`).
 
-use crate::common::picture::lesson_model::Lesson;
+use kafkarium_observer::lesson_model::Lesson;
 
 /// Whether each typed word is in one of the texts. An empty search matches everything.
 pub fn matches_search(query: &str, texts: &[&str]) -> bool {
@@ -20,7 +20,7 @@ pub fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::lessons::lessons;
+    use kafkarium_lessons::lessons;
 
     #[test]
     fn a_lesson_is_found_by_what_it_is_about() {

@@ -1,13 +1,13 @@
 //! Our own brokers, attached to as a remote cluster: the picture agrees with that of their host, except for what clients cannot see.
 
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium::cluster::hosts::attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
-use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::live::{LiveBackend, LiveCluster};
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
-use kafkarium::common::admin::net::config::ConnectionConfig;
-use kafkarium::common::language::{CommandExecutor, CommandOutcome, Reply, parse_line};
-use kafkarium::common::picture::view::{
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::live::{LiveBackend, LiveCluster};
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_command::{CommandExecutor, CommandOutcome, Reply, parse_line};
+use kafkarium_observer::view::{
     BrokerState, ClusterView, ConsoleBackend, EventKind, GroupPartition, GroupsRequest, PartitionDetailRequest,
     PartitionName, ReplicaRole, SettingSource, TopicsRequest, ViewRequest,
 };
@@ -70,7 +70,7 @@ fn summarize(view: &ClusterView) -> Vec<String> {
             "{} {:?} led by {:?} epoch {} isr {isr:?} min {} from {} hw {:?}",
             row.name, row.severity, row.leader, row.leader_epoch, row.min_isr, row.log_start, row.high_watermark
         ));
-        let copy = |copy: &kafkarium::common::picture::view::ReplicaBar| {
+        let copy = |copy: &kafkarium_observer::view::ReplicaBar| {
             // No client can ask a dead broker for its log end offset: the known one is older.
             let known = (copy.role != ReplicaRole::Dead).then_some((copy.log_end, copy.behind));
             format!("  {} {:?} end and behind {known:?}", copy.broker, copy.role)

@@ -1,7 +1,7 @@
 //! Records every state in which a kill can leave a folder: after each call that changes a file, and after each page of a
 //! longer write. The modules `storage`, `damage`, `live` and `formats` start from these states.
 
-use kafkarium::cluster::store::files;
+use kafkarium_storage::files;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;

@@ -3,20 +3,18 @@
 //! `expect`, `status`, the console's rows and its answers to "why?", HTTP and the metrics. A situation has the same effects on both clusters.
 
 use crate::support::{TIMEOUT, env_number};
-use kafkarium::cluster::hosts::attached::{AttachOptions, AttachedBackend, AttachedCluster};
-use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::live::{LiveBackend, LiveCluster};
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
-use kafkarium::cluster::hosts::sim::backend::SimBackend;
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::common::admin::net::config::ConnectionConfig;
-use kafkarium::common::language::{Reply, parse_line};
-use kafkarium::common::picture::cluster_api::ClusterApi;
-use kafkarium::common::picture::view::{
-    ConsoleBackend, ExplainSubject, GroupState, GroupsRequest, PartitionName, ViewRequest,
-};
-use kafkarium::http::HttpServer;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::live::{LiveBackend, LiveCluster};
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_cluster::sim::backend::SimBackend;
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::{Reply, parse_line};
+use kafkarium_http::HttpServer;
+use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, GroupState, GroupsRequest, PartitionName, ViewRequest};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -5,7 +5,7 @@
 use crate::crash_points::{record_crash_points, sample_crash_points};
 use crate::live::crash_points::{reports_damage, start};
 use crate::support::{ServerProcess, TIMEOUT, eventually, on_all_cores};
-use kafkarium::cluster::hosts::options::ClusterOptions;
+use kafkarium_cluster::options::ClusterOptions;
 use rdkafka::admin::{
     AdminClient, AdminOptions, ConfigSource, NewTopic, OwnedResourceSpecifier, ResourceSpecifier, TopicReplication,
 };

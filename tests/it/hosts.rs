@@ -1,12 +1,12 @@
 //! Both hosts carry out the same language: every command of the catalogue is given to a live cluster and to a simulated one, and what they
 //! answer is compared: done or not, exit code, words but for numbers, and the shape of what programs get.
 
-use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::live::LiveCluster;
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::common::language::{CommandExecutor, Reply, command_docs, parse_line};
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::live::LiveCluster;
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::{CommandExecutor, Reply, command_docs, parse_line};
 use serde_json::Value;
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and opened again.
 
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
-use kafkarium::cluster::hosts::recorded::RecordingBackend;
-use kafkarium::common::picture::observation::file::Recording;
-use kafkarium::common::picture::view::{ClusterView, ConsoleBackend, ViewRequest};
+use kafkarium_cluster::recorded::RecordingBackend;
+use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::view::{ClusterView, ConsoleBackend, ViewRequest};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -5,9 +5,9 @@
 //! A run ends at the first rule that breaks, and a hunt with the first run that shows its mutant.
 
 use crate::support::on_all_cores;
-use kafkarium::cluster::hosts::sim::run::SimOptions;
-use kafkarium::cluster::hosts::sim::run::mutants::{MutantEntry, parse_table, search};
-use kafkarium::engine::mutant::Mutant;
+use kafkarium_cluster::sim::run::SimOptions;
+use kafkarium_cluster::sim::run::mutants::{MutantEntry, parse_table, search};
+use kafkarium_engine::mutant::Mutant;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;

@@ -3,7 +3,7 @@
 
 use crate::http::{BackgroundProcess, get_json, http_request};
 use crate::support::{ServerProcess, eventually};
-use kafkarium::http::OPENAPI_JSON;
+use kafkarium_http::OPENAPI_JSON;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 

@@ -8,10 +8,10 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::{ProduceRequest, TopicName, TransactionalId};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium::protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
-use kafkarium::protocol::codec::{self, Request, RequestHeader, Response};
-use kafkarium::protocol::error::ErrorCode;
-use kafkarium::protocol::records::{BatchBuilder, Compression};
+use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
+use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::records::{BatchBuilder, Compression};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 

@@ -1,17 +1,17 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
 
 use crate::support::on_all_cores;
-use kafkarium::cluster::hosts::sim::faults::SimFault;
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::plan_file::PlanFile;
-use kafkarium::cluster::hosts::sim::run::timeline::Timeline;
-use kafkarium::cluster::hosts::sim::run::{ASSERTION_RULE, RunPhase, SimOptions, SimRun, run};
-use kafkarium::cluster::hosts::sim::world::SimEvent;
-use kafkarium::cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, SimHost};
-use kafkarium::common::language::parse_line;
-use kafkarium::engine::mutant::Mutant;
-use kafkarium::engine::time::Instant;
-use kafkarium::protocol::ids::BrokerId;
+use kafkarium_cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, SimHost};
+use kafkarium_cluster::sim::faults::SimFault;
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::plan_file::PlanFile;
+use kafkarium_cluster::sim::run::timeline::Timeline;
+use kafkarium_cluster::sim::run::{ASSERTION_RULE, RunPhase, SimOptions, SimRun, run};
+use kafkarium_cluster::sim::world::SimEvent;
+use kafkarium_command::parse_line;
+use kafkarium_engine::mutant::Mutant;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
 use std::sync::Arc;
 
 /// Planted bugs, each with a seed that shows it and the rule that it breaks there.
@@ -211,12 +211,12 @@ fn whatever_the_simulator_counts_has_to_happen() {
     let demanded: Vec<&str> = covers.lines().filter(|line| !line.starts_with('#')).collect();
     let tables = [
         ("world/names.rs", "fn event_name("),
-        ("faults/mod.rs", "fn name("),
-        ("faults/disks.rs", "fn name("),
-        ("faults/links.rs", "fn name("),
+        ("faults/mod.rs", "fn summary_label("),
+        ("faults/disks.rs", "fn summary_label("),
+        ("faults/links.rs", "fn summary_label("),
     ];
     for (file, table) in tables {
-        let source = read(&format!("src/cluster/hosts/sim/{file}"));
+        let source = read(&format!("src/cluster/sim/{file}"));
         let (_, after) = source.split_once(table).expect("a table of names");
         let (body, _) = after.split_once("\n}").expect("a function ends");
         let names: Vec<&str> = body.lines().filter_map(|line| line.split_once("=> \"")?.1.split('"').next()).collect();

@@ -1,9 +1,9 @@
 //! SQL over topics: held against SQLite's own tables, and followed while a broker and the process itself die.
 
 use crate::support::{ServerProcess, env_number, eventually, kafkarium_command};
-use kafkarium::cluster::sql::decoding::PlainDecoder;
-use kafkarium::cluster::sql::{QueryMonitor, RowSink, SqlSession, ValueRef};
-use kafkarium::common::admin::net::config::ConnectionConfig;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_sql::decoding::PlainDecoder;
+use kafkarium_sql::{QueryMonitor, RowSink, SqlSession, ValueRef};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::json;

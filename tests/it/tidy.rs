@@ -8,29 +8,8 @@ const FUNCTION_LINES_MAX: usize = 70;
 /// Code is kept to 120 columns by rustfmt; prose may be a little wider.
 const COLUMNS_MAX: usize = 160;
 
-/// A layer, and the layers of ours that it must not name.
-const LAYERS: &[(&str, &[&str])] = &[
-    ("protocol", &["engine", "client", "common", "cluster", "tui", "http", "cli", "kit"]),
-    ("engine", &["client", "common", "cluster", "tui", "http", "cli", "kit"]),
-    ("client", &["engine", "common", "cluster", "tui", "http", "cli", "kit"]),
-    ("common", &["cluster", "tui", "http", "cli", "kit"]),
-    ("cluster", &["tui", "http", "cli", "kit"]),
-    ("tui", &["cluster", "http", "cli", "kit"]),
-    ("kit", &["tui", "http", "cli"]),
-    // It uses a cluster only through its `Door`, with any host.
-    ("http", &["tui", "cli", "kit", "cluster", "common::admin", "common::lessons"]),
-];
-
-/// Folders with rooms, what names them in code, and the rooms: each names only those before it, but for tests.
-const SUBMODULE_ORDER: [(&str, &str, &[&str]); 3] = [
-    (
-        "src/common",
-        "common::",
-        &["escape", "link", "files", "language", "placement", "picture", "admin", "schemas", "lessons"],
-    ),
-    ("src/cluster", "cluster::", &["store", "security", "workload", "sql", "hosts", "player"]),
-    ("src/cluster/hosts/sim", "sim::", &["clients", "world", "faults", "check", "run", "tail", "stage", "port"]),
-];
+/// The modules of the simulator. Each imports only those before it, except in tests.
+const SIM_MODULES: [&str; 7] = ["clients", "world", "faults", "check", "run", "interactive", "backend"];
 
 /// Crates and modules that the pure core must not name.
 const IMPURE: &[&str] = &[
@@ -86,45 +65,23 @@ fn is_generated(text: &str) -> bool {
 }
 
 #[test]
-fn arrows_of_dependency_point_down() {
+fn modules_of_the_simulator_import_only_earlier_ones() {
     let mut found = Vec::new();
-    for (layer, forbidden) in LAYERS {
-        for (path, text) in rust_files(&format!("src/{layer}")) {
-            for (number, line) in text.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
-                for upper in *forbidden {
-                    if line.contains(&format!("crate::{upper}::")) || line.contains(&format!("crate::{upper}}}")) {
-                        found.push(format!("{}:{}: `{layer}` names `{upper}`", path.display(), number + 1));
-                    }
-                }
-            }
+    for (path, text) in rust_files("src/cluster/sim") {
+        let relative = path.strip_prefix("src/cluster/sim").expect("below it");
+        let name = relative.iter().next().and_then(|part| part.to_str()).expect("a name").trim_end_matches(".rs");
+        if name == "mod" || path.ends_with("tests.rs") {
+            continue;
+        }
+        let at = SIM_MODULES.iter().position(|module| *module == name);
+        let at = at.unwrap_or_else(|| panic!("{}: `{name}` is not in the list", path.display()));
+        let code = text.lines().take_while(|line| *line != "mod tests {").enumerate();
+        for (number, line) in code.filter(|(_, line)| !line.trim_start().starts_with("//")) {
+            let later = SIM_MODULES[at + 1..].iter().filter(|later| line.contains(&format!("sim::{later}")));
+            found.extend(later.map(|later| format!("{}:{}: `{name}` imports `{later}`", path.display(), number + 1)));
         }
     }
-    assert_none("imports against the layers", &found);
-}
-
-#[test]
-fn submodules_import_only_earlier_ones() {
-    let mut found = Vec::new();
-    for (folder, prefix, modules) in SUBMODULE_ORDER {
-        for (path, text) in rust_files(folder) {
-            let relative = path.strip_prefix(folder).expect("below it");
-            let name = relative.iter().next().and_then(|part| part.to_str()).expect("a name").trim_end_matches(".rs");
-            if ["mod", "lib"].contains(&name) || path.ends_with("tests.rs") {
-                continue;
-            }
-            let at = modules.iter().position(|module| *module == name);
-            let at = at.unwrap_or_else(|| panic!("{}: `{name}` is no room of the list", path.display()));
-            let code = text.lines().take_while(|line| *line != "mod tests {").enumerate();
-            for (number, line) in code.filter(|(_, line)| !line.trim_start().starts_with("//")) {
-                for later in &modules[at + 1..] {
-                    if line.contains(&format!("{prefix}{later}")) {
-                        found.push(format!("{}:{}: `{name}` names `{later}`", path.display(), number + 1));
-                    }
-                }
-            }
-        }
-    }
-    assert_none("imports against the order of the rooms", &found);
+    assert_none("imports against the order of the modules", &found);
 }
 
 #[test]
@@ -163,29 +120,24 @@ fn the_core_is_pure() {
 /// Otherwise the tests of crash points would miss the change.
 #[test]
 fn one_module_changes_the_files_of_a_data_folder() {
-    let users = [
-        "src/cluster/store",
-        "src/cluster/security",
-        "src/cluster/hosts/data_dir.rs",
-        "src/cluster/hosts/live/roster.rs",
-    ];
+    let users = ["src/storage", "src/cluster/security", "src/cluster/data_dir.rs", "src/cluster/live/roster.rs"];
     let calls = ["fs::write", "fs::rename", "fs::remove", "fs::create", "fs::copy", "File::create", "OpenOptions"];
     let mut found = Vec::new();
-    for (path, text) in rust_files("src/cluster") {
-        let is_exempt = path.ends_with("store/files.rs") || path.ends_with("tests.rs");
+    for (path, text) in rust_files("src") {
+        let is_exempt = path.ends_with("storage/files.rs") || path.ends_with("tests.rs");
         if users.iter().any(|user| path.starts_with(user)) && !is_exempt {
             let code = text.split("#[cfg(test)]").next().unwrap_or_default().replace("DataFile", "");
             let used = calls.iter().filter(|call| code.contains(*call));
             found.extend(used.map(|call| format!("{}: {call}", path.display())));
         }
     }
-    assert_none("calls that belong to store/files.rs", &found);
+    assert_none("calls that belong to storage/files.rs", &found);
 }
 
 #[test]
 fn all_output_is_escaped_for_terminals() {
     // The console draws its own sequences. A test's runner captures only what the kit prints with the macros.
-    let may = ["src/common/escape.rs", "src/tui/terminal.rs", "src/tui/recording.rs", "src/kit/mod.rs"];
+    let may = ["src/text/escape.rs", "src/tui/terminal.rs", "src/tui/recording.rs", "src/kit/lib.rs"];
     let is_exempt =
         |path: &Path| may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests");
     let allowed = ["escape::stdout()", "escape::stderr()", "().is_terminal()", "use_stderr()"];
@@ -198,7 +150,7 @@ fn all_output_is_escaped_for_terminals() {
             }
         }
     }
-    assert_none("output that bypasses `common::escape`", &found);
+    assert_none("output that bypasses `kafkarium_text::escape`", &found);
 }
 
 #[test]
@@ -206,8 +158,8 @@ fn only_a_simulated_world_plants_bugs() {
     // The command language has their names; live hosts refuse the verb.
     let may = [
         "src/engine",
-        "src/cluster/hosts/sim",
-        "src/common/language/values.rs",
+        "src/cluster/sim",
+        "src/command/values.rs",
         "src/cli/sim.rs",
         "src/cli/mutant_search.rs",
         "src/cli/world.rs",

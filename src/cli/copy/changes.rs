@@ -11,11 +11,10 @@ use super::plan::{CopyPlan, PlannedTopic, failed_error};
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::output;
-use crate::client::copying::PartitionCopy;
-use crate::client::metadata::TopicPartition;
-use crate::common::admin;
-use crate::common::admin::topic_copy::{self, ClusterInfo, OffsetSpec};
-use crate::common::language::{Command, Reply, TopicCommand};
+use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec};
+use kafkarium_client::copying::PartitionCopy;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::{Command, Reply, TopicCommand};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -121,7 +120,7 @@ pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partitions).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
-        match admin::run(&command, &mut target.transport()?) {
+        match kafkarium_admin::run(&command, &mut target.transport()?) {
             Some(Reply::Failed { reason, .. }) => return Err(failed_error(reason)),
             _ => {
                 output::print_notice(&format!("{} has {} partitions now, as the original.", topic.to, topic.partitions))

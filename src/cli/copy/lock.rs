@@ -8,10 +8,10 @@ use super::plan::{CopyPlan, failed_error};
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
-use crate::cluster::workload::transfer::TRANSACTION_TIMEOUT_MS;
-use crate::common::admin::groups::offsets::{self, OffsetsAndMetadata};
-use crate::common::admin::groups::topic_lock::{TopicLock, TopicLockError};
-use crate::common::admin::topic_copy;
+use kafkarium_admin::groups::offsets::{self, OffsetsAndMetadata};
+use kafkarium_admin::groups::topic_lock::{TopicLock, TopicLockError};
+use kafkarium_admin::topic_copy;
+use kafkarium_workload::transfer::TRANSACTION_TIMEOUT_MS;
 use std::time::{Duration, Instant};
 
 /// The pause between two checks whether a transaction has ended.

@@ -18,18 +18,18 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::produce::now_ms;
 use super::signals::shutdown_flag;
-use crate::client::copying::{Copier, CopyProgress as Copied, PartitionCopy};
-use crate::client::metadata::TopicPartition;
-use crate::cluster::workload::transfer::TransferOutcome;
-use crate::cluster::workload::transfer::copy::{self, CopyOptions, CopyStatus};
-use crate::common::admin::groups::offsets;
-use crate::common::admin::topic_copy;
-use crate::common::language::Reply;
-use crate::common::language::record_filter::{self, RecordFilter};
-use crate::common::language::values::StartPosition;
 use changes::{SourceChanges, SourceWatcher};
 use clap::Args;
 use groups::{OffsetSync, OffsetSyncGuard, OffsetsByGroup};
+use kafkarium_admin::groups::offsets;
+use kafkarium_admin::topic_copy;
+use kafkarium_client::copying::{Copier, CopyProgress as Copied, PartitionCopy};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::Reply;
+use kafkarium_command::record_filter::{self, RecordFilter};
+use kafkarium_command::values::StartPosition;
+use kafkarium_workload::transfer::TransferOutcome;
+use kafkarium_workload::transfer::copy::{self, CopyOptions, CopyStatus};
 use lock::{CopyLock, stored_progress};
 use patterns::{NamePattern, RenameRule};
 use plan::{CopyPlan, PlannedTopic, failed_error};
@@ -210,7 +210,7 @@ impl CopyArgs {
             return rows.iter().try_for_each(|(_, data)| output::print_json(data));
         }
         let rows: Vec<Vec<String>> = rows.into_iter().map(|(row, _)| row.to_vec()).collect();
-        output::print_text(&crate::common::admin::format_table(&heading, &rows))
+        output::print_text(&kafkarium_admin::format_table(&heading, &rows))
     }
 
     /// The range to copy of each partition, as far as it is known.

@@ -9,11 +9,11 @@ use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::{CliError, ExitStatus};
 use crate::cli::output;
 use crate::cli::produce::now_ms;
-use crate::client::copying::CopyProgress;
-use crate::client::metadata::TopicPartition;
-use crate::common::admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicSettings};
-use crate::common::language::values::StartPosition;
-use crate::common::language::values::pluralize;
+use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicSettings};
+use kafkarium_client::copying::CopyProgress;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::pluralize;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 

@@ -1,9 +1,9 @@
 //! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
 
 use crate::cli::output;
-use crate::client::copying::PartitionCopy;
-use crate::cluster::workload::transfer::copy::CopyStatus;
-use crate::common::escape;
+use kafkarium_client::copying::PartitionCopy;
+use kafkarium_text::escape;
+use kafkarium_workload::transfer::copy::CopyStatus;
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
 

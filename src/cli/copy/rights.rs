@@ -3,7 +3,7 @@
 use super::CopyClusters;
 use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
-use crate::common::admin::rights::{self, AccessRight};
+use kafkarium_admin::rights::{self, AccessRight};
 
 /// The reason with the topic and the right by their names, if it is one that is missing.
 pub fn explain_missing_acl(plan: &CopyPlan, clusters: &CopyClusters, reason: String) -> String {

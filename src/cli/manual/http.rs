@@ -2,8 +2,8 @@
 //!
 //! Not here: the texts, which are beside the endpoints (`http`).
 
-use crate::http::list_endpoints;
-use crate::http::metrics::METRICS;
+use kafkarium_http::list_endpoints;
+use kafkarium_http::metrics::METRICS;
 use std::fmt::Write as _;
 
 /// The table of endpoints.

@@ -4,8 +4,8 @@
 
 use super::reference::escape_cell;
 use crate::cli::sections::wrap_options;
-use crate::tui::keymap::{KEYMAP, KeyGroup, KeyTable, Requirement};
-use crate::tui::overlays::help::sheets;
+use kafkarium_tui::keymap::{KEYMAP, KeyGroup, KeyTable, Requirement};
+use kafkarium_tui::overlays::help::sheets;
 use std::fmt::Write as _;
 
 /// So many keys are in a row of a table.

@@ -15,10 +15,10 @@ pub use pages::generate_pages as written;
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
-use crate::common::escape;
-use crate::common::language::command_docs;
 use clap::Args;
 use jiff::Timestamp;
+use kafkarium_command::command_docs;
+use kafkarium_text::escape;
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};

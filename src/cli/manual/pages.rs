@@ -32,7 +32,7 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
     let mut pages = vec![
         (folder.join("commands.md"), reference::render_page(&crate::cli::grammar())),
         (folder.join("terms.md"), terms::render_page()),
-        (folder.join("openapi.json"), crate::http::OPENAPI_JSON.to_owned()),
+        (folder.join("openapi.json"), kafkarium_http::OPENAPI_JSON.to_owned()),
     ];
     for (file, part, text) in PARTS {
         let path = folder.join(file);

@@ -5,9 +5,9 @@
 use super::{FILES, VARIABLES};
 use crate::cli::exit::ExitStatus;
 use crate::cli::sections;
-use crate::common::language::manual::{CONDITIONS, ManualSection, SECTIONS};
-use crate::common::language::{ArgumentDoc, CommandDoc, command_docs};
 use clap::{Arg, Command};
+use kafkarium_command::manual::{CONDITIONS, ManualSection, SECTIONS};
+use kafkarium_command::{ArgumentDoc, CommandDoc, command_docs};
 use std::fmt::Write as _;
 
 /// The top of the page.

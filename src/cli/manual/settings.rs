@@ -4,13 +4,13 @@
 
 use super::reference::escape_cell;
 use crate::cli::sections::wrap_options;
-use crate::engine::config::{ClusterConfig, Timing};
-use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
-use crate::engine::controller::config_table::{
+use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
+use kafkarium_engine::controller::config_table::{
     BROKER_CONFIGS, ConfigDef, ConfigScope, ConfigType, ConfigValidator, GROUP_CONFIGS, TOPIC_CONFIGS, UpdateMode, find,
 };
-use crate::engine::controller::static_config::{self, StaticConfigError};
-use crate::protocol::api::ApiKey;
+use kafkarium_engine::controller::static_config::{self, StaticConfigError};
+use kafkarium_protocol::api::ApiKey;
 use std::fmt::Write as _;
 
 /// How many brokers the defaults are for: some depend on it.

@@ -1,9 +1,9 @@
 //! Kafka's terms: `docs/terms.md`.
 //!
-//! Not here: the terms themselves (`common::lessons::GLOSSARY`).
+//! Not here: the terms themselves (`kafkarium_lessons::GLOSSARY`).
 
 use super::reference::escape_cell;
-use crate::common::lessons::GLOSSARY;
+use kafkarium_lessons::GLOSSARY;
 use std::fmt::Write as _;
 
 const HEAD: &str = "# Terms

@@ -3,9 +3,9 @@
 use super::print::{ResultOutput, print_written};
 use super::progress::ProgressTicker;
 use crate::cli::output;
-use crate::cluster::sql::cell::{format_cell, to_number};
-use crate::cluster::sql::{RowSink, ValueRef};
-use crate::tui::widgets::chart::{ChartPoint, parse_position, render_chart};
+use kafkarium_sql::cell::{format_cell, to_number};
+use kafkarium_sql::{RowSink, ValueRef};
+use kafkarium_tui::widgets::chart::{ChartPoint, parse_position, render_chart};
 use std::io::{self, IsTerminal};
 
 /// The width of a chart without a terminal.

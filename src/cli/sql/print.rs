@@ -6,10 +6,10 @@
 use super::progress::ProgressTicker;
 use crate::cli::formulas::Formulas;
 use crate::cli::output;
-use crate::cluster::sql::cell::format_cell;
-use crate::cluster::sql::{RowSink, ValueRef};
-use crate::common::escape::{self, Escaping};
-use crate::common::language::values::pluralize;
+use kafkarium_command::values::pluralize;
+use kafkarium_sql::cell::format_cell;
+use kafkarium_sql::{RowSink, ValueRef};
+use kafkarium_text::escape::{self, Escaping};
 use std::io::{self, BufWriter, Stdout, Write};
 use unicode_width::UnicodeWidthStr;
 

@@ -2,8 +2,8 @@
 
 use crate::cli::copy::format_eta;
 use crate::cli::output;
-use crate::cluster::sql::{QueryMonitor, QueryProgress};
-use crate::common::escape;
+use kafkarium_sql::{QueryMonitor, QueryProgress};
+use kafkarium_text::escape;
 use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};

@@ -6,7 +6,7 @@
 //! the speed of the network. Partitions take turns at the start of a request, so that a partition with many records
 //! does not delay the others.
 
-use crate::client::metadata::TopicPartition;
+use crate::metadata::TopicPartition;
 
 /// The limit of the first request, in bytes.
 const INITIAL_BYTES: u32 = 256 * 1024;

@@ -7,8 +7,8 @@
 //! never lowers the known one.
 
 use super::{Consumer, FetchPosition};
-use crate::client::metadata::TopicPartition;
-use crate::protocol::ids::BrokerId;
+use crate::metadata::TopicPartition;
+use kafkarium_protocol::ids::BrokerId;
 
 /// The replica that the leader named.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,14 +1,14 @@
 //! What a consumer makes of another leader's log.
 
 use super::*;
-use crate::protocol::fetch::FetchReplyTopic;
-use crate::protocol::ids::{LeaderHint, TopicId};
-use crate::protocol::records::BatchBuilder;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{MetadataResponse, OffsetForLeaderEpochResponse};
+use kafkarium_protocol::fetch::FetchReplyTopic;
+use kafkarium_protocol::ids::{LeaderHint, TopicId};
+use kafkarium_protocol::records::BatchBuilder;
 
 fn partition() -> TopicPartition {
     TopicPartition::new("t", 0)

@@ -9,15 +9,15 @@
 //! epoch, unless that epoch is unknown.
 
 use super::{Consumer, FetchPosition, OffsetReset, PendingRequest, RETRY_BACKOFF_MS};
-use crate::client::metadata::{TopicPartition, topic_name};
-use crate::client::producer::is_retriable;
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, EpochEnd};
+use crate::metadata::{TopicPartition, topic_name};
+use crate::producer::is_retriable;
+use crate::{Output, RequestTarget};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, EpochEnd};
 use std::collections::BTreeMap;
 
 /// The leader of a partition, and its epoch.

@@ -12,10 +12,10 @@
 pub mod offset_map;
 pub mod packing;
 
-use crate::client::consumer::ConsumerBatch;
-use crate::client::member::OffsetAndEpoch;
-use crate::client::metadata::TopicPartition;
-use crate::protocol::batch::Batch;
+use crate::consumer::ConsumerBatch;
+use crate::member::OffsetAndEpoch;
+use crate::metadata::TopicPartition;
+use kafkarium_protocol::batch::Batch;
 use offset_map::OffsetMap;
 use packing::{BatchPacker, PackedBatch, RecordFilter};
 use std::collections::{BTreeMap, VecDeque};

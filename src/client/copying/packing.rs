@@ -6,9 +6,9 @@
 //!
 //! Invariant: a batch with a wrong CRC is never sent, because it would get a correct one.
 
-use crate::client::consumer::{ConsumerBatch, ConsumerRecord};
-use crate::protocol::batch::Batch;
-use crate::protocol::records::{self, BatchBuilder, Compression, Record};
+use crate::consumer::{ConsumerBatch, ConsumerRecord};
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::records::{self, BatchBuilder, Compression, Record};
 
 /// Smaller batches are joined to larger ones, in bytes.
 const SMALL_BYTES: usize = 8 * 1024;
@@ -164,7 +164,7 @@ fn is_reusable(read: &ConsumerBatch, end: i64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::metadata::TopicPartition;
+    use crate::metadata::TopicPartition;
 
     /// Records from an offset on, each with its offset as its key.
     fn read(base: i64, count: i64, value: usize, compression: Compression, from: i64) -> ConsumerBatch {

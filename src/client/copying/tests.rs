@@ -1,8 +1,8 @@
 //! A copy step by step, without clusters.
 
 use super::*;
-use crate::client::consumer::ConsumerRecord;
-use crate::protocol::records::{self, BatchBuilder, Compression};
+use crate::consumer::ConsumerRecord;
+use kafkarium_protocol::records::{self, BatchBuilder, Compression};
 use std::collections::BTreeMap;
 
 fn from() -> TopicPartition {

@@ -8,8 +8,8 @@
 //!
 //! Not here: racks.
 
-use crate::client::metadata::TopicPartition;
-use crate::protocol::consumer_protocol::Subscription;
+use crate::metadata::TopicPartition;
+use kafkarium_protocol::consumer_protocol::Subscription;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An assignor, with its name in the protocol.

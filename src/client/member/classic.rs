@@ -11,13 +11,8 @@
 use super::assignor::{Assignments, Assignor, MemberSubscription};
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
-use crate::client::metadata::{MetadataCache, TopicPartition};
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::consumer_protocol::{
-    Subscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
-};
-use crate::protocol::error::ErrorCode;
+use crate::metadata::{MetadataCache, TopicPartition};
+use crate::{Output, RequestTarget};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -26,6 +21,11 @@ use kafka_protocol::messages::{
     SyncGroupRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::consumer_protocol::{
+    Subscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
+};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type of the group.

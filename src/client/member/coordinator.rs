@@ -4,12 +4,12 @@
 //! follows.
 
 use super::{GroupMember, PendingRequest, RETRY_BACKOFF_MS};
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::{Output, RequestTarget};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 
 /// The meaning of a coordinator's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -17,12 +17,12 @@ mod reconcile;
 #[cfg(test)]
 mod tests;
 
-use crate::client::metadata::TopicPartition;
-use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::ids::BrokerId;
+use crate::metadata::TopicPartition;
+use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use assignor::Assignor;
 use classic::ClassicState;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
 use reconcile::ReconciliationState;
 use std::collections::{BTreeMap, BTreeSet};
 

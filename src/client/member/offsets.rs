@@ -8,14 +8,14 @@
 use super::classic::text;
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, OffsetAndEpoch, PendingRequest, RETRY_BACKOFF_MS};
-use crate::client::metadata::{TopicPartition, topic_name};
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
+use crate::metadata::{TopicPartition, topic_name};
+use crate::{Output, RequestTarget};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {

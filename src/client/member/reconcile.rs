@@ -10,12 +10,12 @@
 use super::classic::text;
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
-use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
+use crate::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::{Output, RequestTarget};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 

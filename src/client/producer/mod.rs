@@ -7,17 +7,17 @@
 
 mod out_of_order;
 
-use crate::client::metadata::{MetadataCache, TopicPartition, partition_for_key, topic_name};
-use crate::client::throttle::BrokerThrottles;
-use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::records::{self, BatchBuilder, Compression, RecordError};
+use crate::metadata::{MetadataCache, TopicPartition, partition_for_key, topic_name};
+use crate::throttle::BrokerThrottles;
+use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::records::{self, BatchBuilder, Compression, RecordError};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The overhead of a record in a batch, in bytes: its lengths, timestamp and offset.

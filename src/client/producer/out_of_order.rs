@@ -10,10 +10,10 @@
 //! broker that is cut off still lists brokers that it cannot reach, and no other broker confirms its metadata.
 
 use super::{PendingRequest, Producer};
-use crate::client::metadata::{MetadataCache, TopicPartition};
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::Response;
-use crate::protocol::ids::BrokerId;
+use crate::metadata::{MetadataCache, TopicPartition};
+use crate::{Output, RequestTarget};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 
 /// How often a batch is repeated unchanged after OUT_OF_ORDER_SEQUENCE_NUMBER, before its sequence counts as lost.

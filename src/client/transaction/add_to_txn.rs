@@ -5,14 +5,14 @@
 //! transaction).
 
 use super::{PendingRequest, TransactionalProducer};
-use crate::client::metadata::topic_name;
-use crate::client::{Output, RequestTarget};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::metadata::topic_name;
+use crate::{Output, RequestTarget};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {

@@ -4,8 +4,8 @@
 //! batches.
 
 use super::{ActiveTransaction, GroupOffsets, PartitionWrite, Transaction, TransactionalProducer};
-use crate::client::metadata::TopicPartition;
-use crate::protocol::batch::Batch;
+use crate::metadata::TopicPartition;
+use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 
 impl TransactionalProducer {
@@ -67,16 +67,16 @@ pub(super) fn stamp_batches(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::metadata::topic_name;
-    use crate::client::transaction::{OffsetAndEpoch, TransactionOptions, TransactionOutcome};
-    use crate::client::{Client, OutgoingRequest, RequestResult};
-    use crate::protocol::codec::{Request, Response};
-    use crate::protocol::error::ErrorCode;
-    use crate::protocol::records::BatchBuilder;
+    use crate::metadata::topic_name;
+    use crate::transaction::{OffsetAndEpoch, TransactionOptions, TransactionOutcome};
+    use crate::{Client, OutgoingRequest, RequestResult};
     use kafka_protocol::messages as m;
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
     use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
     use kafka_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
+    use kafkarium_protocol::codec::{Request, Response};
+    use kafkarium_protocol::error::ErrorCode;
+    use kafkarium_protocol::records::BatchBuilder;
 
     /// A broker that leads and coordinates everything, and accepts batches only in the order of their sequence numbers.
     #[derive(Default)]

@@ -11,15 +11,10 @@
 mod add_to_txn;
 mod batches;
 
-use crate::client::member::OffsetAndEpoch;
-use crate::client::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::client::producer::{ProducerRecord, is_retriable};
-use crate::client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::records::BatchBuilder;
+use crate::member::OffsetAndEpoch;
+use crate::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::producer::{ProducerRecord, is_retriable};
+use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -30,6 +25,11 @@ use kafka_protocol::messages::{
     ProducerId, TransactionalId, TxnOffsetCommitRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::records::BatchBuilder;
 use std::collections::BTreeMap;
 
 /// The type of transaction coordinators in FindCoordinator (`CoordinatorType.TRANSACTION`).

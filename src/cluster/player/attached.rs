@@ -8,16 +8,16 @@
 
 use super::host::{LessonHost, SimHost};
 use super::play::is_same_output;
-use crate::cluster::hosts::attached::{AttachedBackend, AttachedCluster, unsupported_reason};
-use crate::common::admin::groups::HAS_MEMBERS;
-use crate::common::language::predicate::{Comparison, GroupMetric, PartitionMetric, PredicateResult};
-use crate::common::language::{
+use crate::attached::{AttachedBackend, AttachedCluster, unsupported_reason};
+use kafkarium_admin::groups::HAS_MEMBERS;
+use kafkarium_command::predicate::{Comparison, GroupMetric, PartitionMetric, PredicateResult};
+use kafkarium_command::{
     BrokerSelector, Command, ConsumeCommand, GroupCommand, Predicate, ProduceCommand, Reply, TopicCommand, parse_line,
 };
-use crate::common::picture::cluster_api::ClusterApi;
-use crate::common::picture::lesson_model::{Lesson, LessonLine, LineAction};
-use crate::common::picture::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
-use crate::protocol::ids::BrokerId;
+use kafkarium_observer::cluster_api::ClusterApi;
+use kafkarium_observer::lesson_model::{Lesson, LessonLine, LineAction};
+use kafkarium_observer::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
+use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -415,7 +415,7 @@ impl LessonHost for AttachedLessonHost {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::lessons::{lessons, parse_builtin};
+    use kafkarium_lessons::{lessons, parse_builtin};
 
     #[test]
     fn a_node_command_has_placeholders_for_verb_and_broker() {

@@ -4,14 +4,14 @@
 //! Not here: the sequence of a lesson (`play`).
 
 use super::play::is_same_output;
-use crate::cluster::hosts::live::LiveCluster;
-use crate::cluster::hosts::sim::run::SimRun;
-use crate::cluster::hosts::sim::run::plan_file::PlanFile;
-use crate::cluster::hosts::sim::run::timeline::Timeline;
-use crate::common::language::predicate::{ClusterQuery, PredicateResult};
-use crate::common::language::{Command, CommandExecutor, Predicate, Reply};
-use crate::common::picture::lesson_model::{Lesson, LessonLine};
-use crate::engine::controller::static_config::set_static;
+use crate::live::LiveCluster;
+use crate::sim::run::SimRun;
+use crate::sim::run::plan_file::PlanFile;
+use crate::sim::run::timeline::Timeline;
+use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::{Command, CommandExecutor, Predicate, Reply};
+use kafkarium_engine::controller::static_config::set_static;
+use kafkarium_observer::lesson_model::{Lesson, LessonLine};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 

@@ -1,10 +1,10 @@
 //! Tests lessons as a reader plays them.
 
 use super::{LessonPlayer, SimHost, interactive_sim};
-use crate::cluster::hosts::sim::interactive::InteractiveSim;
-use crate::common::language::parse_line;
-use crate::common::lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
-use crate::common::picture::view::{ClockMode, ConsoleBackend, LessonAction, LessonState, ViewRequest};
+use crate::sim::interactive::InteractiveSim;
+use kafkarium_command::parse_line;
+use kafkarium_lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
+use kafkarium_observer::view::{ClockMode, ConsoleBackend, LessonAction, LessonState, ViewRequest};
 use std::sync::Arc;
 use std::time::Duration;
 

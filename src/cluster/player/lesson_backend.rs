@@ -4,14 +4,14 @@
 //!
 //! Not here: the text of a lesson (`sim_lesson`), and the display.
 
-use crate::cluster::hosts::sim::backend::SimBackend;
-use crate::cluster::player::interactive_sim;
-use crate::common::language::{Command, CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply};
-use crate::common::lessons::lessons;
-use crate::common::picture::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
-use crate::common::picture::command_history::CommandHistory;
-use crate::common::picture::lesson_model::Lesson;
-use crate::common::picture::view::{
+use crate::player::interactive_sim;
+use crate::sim::backend::SimBackend;
+use kafkarium_command::{Command, CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply};
+use kafkarium_lessons::lessons;
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
+use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_observer::view::{
     ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewPassword, PredictedEffect, ReadRequest,
     RequestPreview, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
 };
@@ -251,8 +251,8 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::hosts::sim::interactive::InteractiveSim;
-    use crate::cluster::hosts::sim::run::SimRun;
+    use crate::sim::interactive::InteractiveSim;
+    use crate::sim::run::SimRun;
 
     #[test]
     fn a_lesson_has_its_own_cluster_and_leaving_returns_to_the_base_cluster() {

@@ -6,9 +6,9 @@
 
 use super::host::LiveHost;
 use super::progress::LessonProgress;
-use crate::cluster::hosts::live::{LiveCluster, LiveLessonDriver};
-use crate::common::picture::lesson_model::Lesson;
-use crate::common::picture::view::{LessonAction, LessonState, LessonView};
+use crate::live::{LiveCluster, LiveLessonDriver};
+use kafkarium_observer::lesson_model::Lesson;
+use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -3,7 +3,7 @@
 //! Invariants: a lesson is played in the same way on every host ([`play`]), with the command language only. A condition in a code span has to be
 //! true when the reader gets there.
 //!
-//! Not here: the lessons themselves (`common::lessons`), and how they are shown (`cli`, `tui`).
+//! Not here: the lessons themselves (`kafkarium_lessons`), and how they are shown (`cli`, `tui`).
 
 mod attached;
 mod host;
@@ -16,9 +16,9 @@ mod play;
 mod progress;
 mod sim_lesson;
 
-use super::hosts::sim::run::plan_file::PlanFile;
-use crate::common::lessons::LessonParseError;
-use crate::common::picture::lesson_model::Lesson;
+use crate::sim::run::plan_file::PlanFile;
+use kafkarium_lessons::LessonParseError;
+use kafkarium_observer::lesson_model::Lesson;
 
 pub use attached::{AttachedLessonHost, NodeCommand, unplayable_reason};
 pub use host::{LessonHost, LiveHost, SimHost};
@@ -33,7 +33,7 @@ pub use sim_lesson::{SimLesson, interactive_sim};
 /// # Errors
 /// The first mistake.
 pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
-    Lesson::parse_with(file, source, |plan| {
+    kafkarium_lessons::parse_lesson_with(file, source, |plan| {
         let plan = PlanFile::parse(plan)?;
         Ok((plan.options.seed, u8::try_from(plan.brokers()).expect("a few brokers")))
     })

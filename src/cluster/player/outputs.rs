@@ -2,8 +2,7 @@
 
 use super::host::{LessonHost, SimHost};
 use super::play::LessonPlayer;
-use crate::common::language::Predicate;
-use crate::common::picture::lesson_model::Lesson;
+use kafkarium_command::Predicate;
 use std::fmt::Write;
 use std::sync::Arc;
 
@@ -16,7 +15,7 @@ const FINAL_EXPECTATIONS: [&str; 5] =
 /// # Errors
 /// If it cannot be read, or a command of it is refused when it is played.
 pub fn with_outputs(file: &str, text: &str) -> Result<String, String> {
-    let lesson = Lesson::parse(file, text).map_err(|error| error.to_string())?;
+    let lesson = kafkarium_lessons::parse_lesson(file, text).map_err(|error| error.to_string())?;
     let mut host = SimHost::from_lesson(&lesson);
     let mut player = LessonPlayer::updating(Arc::new(lesson));
     while let Some(step) = player.play_next(&mut host) {
@@ -39,12 +38,12 @@ pub fn with_outputs(file: &str, text: &str) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::hosts::sim::interactive::InteractiveSim;
-    use crate::cluster::hosts::sim::run::SimRun;
-    use crate::common::language::{Command, TopicCommand, parse_line};
-    use crate::common::lessons::OUTPUT_PLACEHOLDER;
-    use crate::common::picture::command_history::CommandHistory;
-    use crate::common::picture::view::ConsoleBackend;
+    use crate::sim::interactive::InteractiveSim;
+    use crate::sim::run::SimRun;
+    use kafkarium_command::{Command, TopicCommand, parse_line};
+    use kafkarium_lessons::OUTPUT_PLACEHOLDER;
+    use kafkarium_observer::command_history::CommandHistory;
+    use kafkarium_observer::view::ConsoleBackend;
     use std::time::Duration;
 
     /// What was done in a simulated cluster of three brokers, half a second apart.
@@ -67,7 +66,9 @@ mod tests {
     }
 
     fn check_lesson(text: &str) {
-        let lesson = Arc::new(Lesson::parse("saved.md", text).unwrap_or_else(|error| panic!("{error}\n{text}")));
+        let lesson = Arc::new(
+            kafkarium_lessons::parse_lesson("saved.md", text).unwrap_or_else(|error| panic!("{error}\n{text}")),
+        );
         let mut host = SimHost::from_lesson(&lesson);
         let mut player = LessonPlayer::new(lesson);
         while let Some(step) = player.play_next(&mut host) {
@@ -81,7 +82,9 @@ mod tests {
     fn a_command_history_becomes_a_lesson_that_passes_its_check() {
         let done = ["link cut 1 to 2", "kill 3", "topic list", "disk slow 1 200ms", "undo", "undo", "clock skew 2 +5s"];
         let history = history_of(&[&SET_UP[..], &done[..]].concat());
-        let text = with_outputs("saved.md", &history.to_lesson("saved").expect("faults")).expect("it can be played");
+        let text =
+            with_outputs("saved.md", &kafkarium_lessons::lesson_from_history(&history, "saved").expect("faults"))
+                .expect("it can be played");
         let lines = commands(&text);
         assert_eq!(
             lines[2..],
@@ -101,14 +104,16 @@ mod tests {
     fn healed_faults_are_left_out_except_brokers_that_stayed_down() {
         let before = ["link cut 1 to 2", "kill 3", "kill 9", "heal"];
         let history = history_of(&[&SET_UP[..], &before[..], &["disk slow 1 100ms"]].concat());
-        let text = history.to_lesson("after").expect("a fault");
+        let text = kafkarium_lessons::lesson_from_history(&history, "after").expect("a fault");
         assert_eq!(commands(&text)[2..], ["kill 3", "disk slow 1 100ms"], "{text}");
         check_lesson(&with_outputs("after.md", &text).expect("it can be played"));
     }
 
     #[test]
     fn where_nothing_is_broken_there_is_nothing_to_save() {
-        let refused = |lines: &[&str]| history_of(lines).to_lesson("a").expect_err("nothing to tell");
+        let refused = |lines: &[&str]| {
+            kafkarium_lessons::lesson_from_history(&history_of(lines), "a").expect_err("nothing to tell")
+        };
         assert!(refused(&SET_UP).contains("nothing was broken yet"));
         assert!(refused(&[&SET_UP[..], &["heal"]].concat()).contains("nothing was broken yet"));
     }
@@ -117,7 +122,7 @@ mod tests {
     fn what_was_just_healed_can_still_be_saved() {
         let history =
             history_of(&[&SET_UP[..], &["disk slow 1 100ms", "heal", "kill 3", "link cut 1 2", "heal"]].concat());
-        let text = history.to_lesson("healed").expect("a fault");
+        let text = kafkarium_lessons::lesson_from_history(&history, "healed").expect("a fault");
         assert_eq!(commands(&text)[2..], ["kill 3", "link cut 1 2", "heal"], "{text}");
         check_lesson(&with_outputs("healed.md", &text).expect("it can be played"));
     }
@@ -130,7 +135,7 @@ mod tests {
         let later = ["produce orders --rate 50/s", "kill 3", "topic delete gone"];
         let mut history = history_of(&[&lines[..], &["topic create gone"], &later[..]].concat());
         history.entries.retain(|entry| !matches!(entry.command, Command::Topic(TopicCommand::Create { .. })));
-        let text = history.to_lesson("foreign").expect("a fault");
+        let text = kafkarium_lessons::lesson_from_history(&history, "foreign").expect("a fault");
         let made = commands(&text);
         assert_eq!(made[0], lines[0], "{text}");
         assert!(made[1].starts_with("topic create gone") && made[2].starts_with("topic create more"), "{text}");

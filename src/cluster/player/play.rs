@@ -7,8 +7,8 @@
 //! Not here: the display, and the reader's speed.
 
 use super::host::LessonHost;
-use crate::common::language::{Command, Reply};
-use crate::common::picture::lesson_model::{
+use kafkarium_command::{Command, Reply};
+use kafkarium_observer::lesson_model::{
     CommandBlock, Lesson, LessonLine, LineAction, Paragraph, ScenePart, ShownPart, TextSpan,
 };
 use std::fmt;
@@ -337,7 +337,7 @@ fn line_number(passage: &ShownPart) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::player::SimHost;
+    use crate::player::SimHost;
 
     const LESSON: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 3 brokers\nseed: 7\n---\n\
         Every partition has one leader.\n\n```kafkarium\ntopic create orders --partitions 1 --replicas 3\n\
@@ -346,7 +346,9 @@ mod tests {
         wait leader orders-0 != none --within 10s\nexpect alive = 2\n----\nalive is 2.\n```\n";
 
     fn play(source: &str) -> (Vec<ShownPart>, Option<LessonMismatch>, LessonPlayer) {
-        let lesson = Arc::new(Lesson::parse("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")));
+        let lesson = Arc::new(
+            kafkarium_lessons::parse_lesson("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")),
+        );
         let mut host = SimHost::from_lesson(&lesson);
         let mut player = LessonPlayer::new(lesson);
         let mut passages = Vec::new();
@@ -409,7 +411,9 @@ mod tests {
         let (passage, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
         assert_eq!(mismatch.map(|mismatch| (mismatch.line, mismatch.actual)), Some((21, "alive is 1.".to_owned())));
         assert_eq!(passage.len(), 4, "the beat before it is not told");
-        let lesson = Arc::new(Lesson::parse("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"));
+        let lesson = Arc::new(
+            kafkarium_lessons::parse_lesson("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"),
+        );
         let mut host = SimHost::from_lesson(&lesson);
         let mut player = LessonPlayer::for_reader(lesson);
         while let Some(step) = player.play_next(&mut host) {
@@ -420,7 +424,7 @@ mod tests {
     #[test]
     fn expected_outputs_can_be_updated_from_the_cluster() {
         let wrong = LESSON.replace("alive is 2.", "to be\nseen");
-        let lesson = Arc::new(Lesson::parse("a.md", &wrong).expect("a demo"));
+        let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", &wrong).expect("a demo"));
         let mut host = SimHost::from_lesson(&lesson);
         let mut player = LessonPlayer::updating(lesson);
         while let Some(step) = player.play_next(&mut host) {

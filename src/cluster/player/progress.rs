@@ -7,9 +7,9 @@
 
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, NextStep};
-use crate::common::language::{BrokerSelector, Command};
-use crate::common::picture::lesson_model::{Lesson, LessonFocus, LessonLine, LineAction, ShownPart};
-use crate::common::picture::view::{LessonPage, LessonState, LessonView, PartitionName};
+use kafkarium_command::{BrokerSelector, Command};
+use kafkarium_observer::lesson_model::{Lesson, LessonFocus, LessonLine, LineAction, ShownPart};
+use kafkarium_observer::view::{LessonPage, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
 /// A reader's progress in a lesson: the pages so far, the state and the score.

@@ -7,13 +7,13 @@
 
 use super::host::{TimelineHost, initial_run};
 use super::progress::LessonProgress;
-use crate::cluster::hosts::sim::interactive::{InteractiveSim, SimLessonDriver};
-use crate::cluster::hosts::sim::run::RunPhase;
-use crate::cluster::hosts::sim::run::timeline::Timeline;
-use crate::common::language::{Command, Predicate};
-use crate::common::picture::lesson_model::{Lesson, LineAction};
-use crate::common::picture::view::{LessonAction, LessonState, LessonView};
-use crate::engine::time::Instant;
+use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
+use crate::sim::run::RunPhase;
+use crate::sim::run::timeline::Timeline;
+use kafkarium_command::{Command, Predicate};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::lesson_model::{Lesson, LineAction};
+use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever faster.
@@ -247,10 +247,10 @@ impl SimLessonDriver for SimLesson {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::player::{LessonHost, LessonPlayer, SimHost};
-    use crate::common::lessons::parse_builtin;
-    use crate::common::picture::lesson_model::LessonFocus;
-    use crate::common::picture::view::PartitionName;
+    use crate::player::{LessonHost, LessonPlayer, SimHost};
+    use kafkarium_lessons::parse_builtin;
+    use kafkarium_observer::lesson_model::LessonFocus;
+    use kafkarium_observer::view::PartitionName;
     use std::time::Duration;
 
     fn open(name: &str) -> (SimLesson, Timeline) {

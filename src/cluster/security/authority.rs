@@ -7,8 +7,8 @@
 
 use super::certificate::{Purpose, Validity, certificate_pem, parameters};
 use super::files;
-use crate::common::admin::net::x509;
 use jiff::{Span, Timestamp};
+use kafkarium_admin::net::x509;
 use rcgen::{Issuer, KeyPair, PublicKeyData};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustls::pki_types::pem::PemObject;
@@ -136,11 +136,11 @@ impl CertAuthority {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::secret::Secret;
-    use crate::cluster::security::cert_resolver::{CertResolver, CertState, ClientAuth};
-    use crate::cluster::security::{keystore, subject};
-    use crate::common::admin::client_config::keystores;
-    use crate::common::admin::net::tls::crypto_provider;
+    use crate::security::cert_resolver::{CertResolver, CertState, ClientAuth};
+    use crate::security::{keystore, subject};
+    use kafkarium_admin::client_config::keystores;
+    use kafkarium_admin::net::tls::crypto_provider;
+    use kafkarium_client::secret::Secret;
     use rustls::pki_types::ServerName;
     use rustls::sign::{CertifiedKey, SingleCertAndKey};
     use rustls::{ClientConfig, ClientConnection, Error, ServerConnection};

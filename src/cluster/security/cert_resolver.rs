@@ -2,12 +2,12 @@
 //!
 //! Invariant: new connections get the new certificate, also if the client resumes an earlier session.
 //!
-//! Not here: connections (`hosts/live/tls.rs`).
+//! Not here: connections (`cluster/live/tls.rs`).
 
 use super::authority::{CertAuthority, Member};
 use super::certificate::Purpose;
 use super::verifier::ClientVerifier;
-use crate::common::admin::net::tls::crypto_provider;
+use kafkarium_admin::net::tls::crypto_provider;
 use rustls::ServerConfig;
 use rustls::server::NoServerSessionStorage;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

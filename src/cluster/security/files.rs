@@ -3,7 +3,7 @@
 //! Invariants: only its owner can read a file. It appears under its name with all its content, so a process that is
 //! killed leaves the old or the new one.
 
-use crate::cluster::store::{durable_file, files};
+use kafkarium_storage::{durable_file, files};
 use std::io;
 use std::path::Path;
 

@@ -3,9 +3,9 @@
 //!
 //! Not here: checking a token (`engine/access/jwt.rs`).
 
-use crate::common::admin::net::http;
-use crate::engine::access::jwt::{ExpectedClaims, JwtValidator};
-use crate::engine::config::ClusterConfig;
+use kafkarium_admin::net::http;
+use kafkarium_engine::access::jwt::{ExpectedClaims, JwtValidator};
+use kafkarium_engine::config::ClusterConfig;
 use std::time::Duration;
 
 /// The setting with the URL of the keys.

@@ -2,7 +2,7 @@
 //!
 //! Not here: reading them (`admin/client_config/pkcs12.rs`).
 
-use crate::common::admin::client_config::pkcs12;
+use kafkarium_admin::client_config::pkcs12;
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 use rcgen::KeyPair;
 use rustls::pki_types::CertificateDer;

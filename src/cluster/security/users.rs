@@ -4,16 +4,16 @@
 //! new ACLs, so removed ones stay removed.
 
 use super::files;
-use crate::client::secret::Secret;
-use crate::common::admin::net::blocking::BlockingConnection;
-use crate::common::admin::{acls, scram_users};
-use crate::common::language::access::AclFilter;
-use crate::engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use crate::engine::access::delegation::TokenSecretKey;
-use crate::protocol::error::ErrorCode;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
+use kafkarium_admin::net::blocking::BlockingConnection;
+use kafkarium_admin::{acls, scram_users};
+use kafkarium_client::secret::Secret;
+use kafkarium_command::access::AclFilter;
+use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_engine::access::delegation::TokenSecretKey;
+use kafkarium_protocol::error::ErrorCode;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::collections::BTreeMap;
 use std::fs;

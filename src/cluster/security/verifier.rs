@@ -4,7 +4,7 @@
 //! Invariant: an accepted certificate has a subject that can be written as a principal.
 
 use super::subject::distinguished_name;
-use crate::common::admin::net::x509;
+use kafkarium_admin::net::x509;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};

@@ -6,10 +6,10 @@
 //!
 //! Not here: creating, renewing and expiring tokens (`controller/access/tokens.rs`).
 
-use crate::engine::access::scram::{ScramCredential, constant_time_eq};
-use crate::protocol::sasl::{ITERATIONS_MIN, ScramHash};
+use crate::access::scram::{ScramCredential, constant_time_eq};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use kafkarium_protocol::sasl::{ITERATIONS_MIN, ScramHash};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,10 +1,10 @@
 //! Reports refused clients with the principal and the missing right. A client that repeats its request is reported once
 //! in a while.
 
-use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::observe::EventKind;
-use crate::engine::time::Instant;
+use crate::access::acl::{Operation, ResourceType};
+use crate::access::login::ClientIdentity;
+use crate::observe::EventKind;
+use crate::time::Instant;
 use std::collections::BTreeMap;
 
 /// The minimum time between two reports of the same refusal, in milliseconds.
@@ -14,7 +14,7 @@ const MAX_REMEMBERED: usize = 256;
 
 /// An operation that a client has no right to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) struct AccessDenial {
+pub(crate) struct AccessDenial {
     pub operation: Operation,
     pub resource: ResourceType,
     pub name: String,

@@ -1,6 +1,6 @@
 //! Matches ACLs with the filter of a request (`AclBindingFilter`).
 
-use crate::engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafka_protocol::messages::DescribeAclsRequest;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 
@@ -22,7 +22,7 @@ enum PatternFilter {
 
 /// A filter for ACLs. `None` matches any value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct AclFilter<'a> {
+pub(crate) struct AclFilter<'a> {
     resource: Option<ResourceType>,
     name: Option<&'a str>,
     pattern: PatternFilter,

@@ -1,10 +1,10 @@
 //! The metadata about access: ACLs, credentials of users, and delegation tokens. In a cluster without access control it
 //! is empty, and not part of snapshots.
 
-use crate::engine::access::acl::Acls;
-use crate::engine::access::delegation::DelegationTokens;
-use crate::engine::access::scram::ScramUsers;
-use crate::engine::controller::record::MetadataRecord;
+use crate::access::acl::Acls;
+use crate::access::delegation::DelegationTokens;
+use crate::access::scram::ScramUsers;
+use crate::controller::record::MetadataRecord;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ impl AccessImage {
     }
 
     /// Applies a record about ACLs, credentials or tokens, and ignores all others.
-    pub(in crate::engine) fn apply(&mut self, record: &MetadataRecord) {
+    pub(crate) fn apply(&mut self, record: &MetadataRecord) {
         match record {
             MetadataRecord::AccessControlEntry { acl } => {
                 self.acls.insert(acl.clone());

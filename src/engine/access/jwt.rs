@@ -7,8 +7,8 @@
 //!
 //! Not here: the source of the keys, which the host reads.
 
-use crate::engine::access::failure::{LoginError, LoginFailure};
-use crate::engine::access::oauthbearer::{Jwt, TokenIdentity, base64url};
+use crate::access::failure::{LoginError, LoginFailure};
+use crate::access::oauthbearer::{Jwt, TokenIdentity, base64url};
 use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
 use serde::Deserialize;
 use serde_json::Value;
@@ -232,7 +232,7 @@ fn trimmed(text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::access::oauthbearer;
+    use crate::access::oauthbearer;
     use base64::Engine as _;
     use base64::prelude::BASE64_URL_SAFE_NO_PAD;
     use ring::signature::{Ed25519KeyPair, KeyPair};

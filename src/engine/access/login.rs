@@ -13,19 +13,19 @@
 //!
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
-use crate::engine::access::acl::AclSubject;
-use crate::engine::access::failure::{LoginError, LoginFailure};
-use crate::engine::access::sasl_exchange::{self, CredentialStore, SaslExchange, SaslStep};
-use crate::engine::access::{ConnectionInfo, ListenerAuth, oauthbearer, principal_mapping};
-use crate::engine::observe::EventKind;
-use crate::engine::time::Instant;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::sasl::SaslMechanism;
+use crate::access::acl::AclSubject;
+use crate::access::failure::{LoginError, LoginFailure};
+use crate::access::sasl_exchange::{self, CredentialStore, SaslExchange, SaslStep};
+use crate::access::{ConnectionInfo, ListenerAuth, oauthbearer, principal_mapping};
+use crate::observe::EventKind;
+use crate::time::Instant;
 use bytes::Bytes;
 use core::net::IpAddr;
 use kafka_protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::sasl::SaslMechanism;
 use std::sync::Arc;
 
 /// The principal of a client without a login (`KafkaPrincipal.ANONYMOUS`).

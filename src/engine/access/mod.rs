@@ -1,6 +1,6 @@
 //! Authentication and authorization of clients.
 //!
-//! The host announces a connection to a secured listener with [`Input::ConnectionOpened`](crate::engine::io::Input::ConnectionOpened). Every other
+//! The host announces a connection to a secured listener with [`Input::ConnectionOpened`](crate::io::Input::ConnectionOpened). Every other
 //! connection is from the plain listener: its principal is `User:ANONYMOUS`, and it needs no login.
 //!
 //! | file | contents |
@@ -21,33 +21,33 @@
 
 pub mod acl;
 pub mod delegation;
-pub(in crate::engine) mod denials;
+pub(crate) mod denials;
 pub mod failure;
-pub(in crate::engine) mod filter;
+pub(crate) mod filter;
 pub mod image;
 pub mod jwt;
-pub(in crate::engine) mod login;
+pub(crate) mod login;
 mod oauthbearer;
 pub mod principal_mapping;
 pub mod random;
-pub(in crate::engine) mod rules;
+pub(crate) mod rules;
 mod sasl_exchange;
 pub mod scram;
 
-use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::denials::{AccessDenial, DenialReporter};
-use crate::engine::access::login::{AuthContext, AuthDecision, AuthSession, ClientIdentity};
-use crate::engine::access::rules::{Authorization, Authorizer};
-use crate::engine::access::sasl_exchange::CredentialStore;
-use crate::engine::api::RequestContext;
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::{Ctx, Effect, RequestToken};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::ConnectionId;
-pub use crate::protocol::sasl::SaslMechanism;
+use crate::access::acl::{Operation, ResourceType};
+use crate::access::denials::{AccessDenial, DenialReporter};
+use crate::access::login::{AuthContext, AuthDecision, AuthSession, ClientIdentity};
+use crate::access::rules::{Authorization, Authorizer};
+use crate::access::sasl_exchange::CredentialStore;
+use crate::api::RequestContext;
+use crate::config::ClusterConfig;
+use crate::controller::image::MetadataImage;
+use crate::io::{Ctx, Effect, RequestToken};
 use core::net::IpAddr;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::ConnectionId;
+pub use kafkarium_protocol::sasl::SaslMechanism;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -80,7 +80,7 @@ pub enum ListenerAuth {
 /// The authentication and authorization state of a broker: the sessions of its connections, and the requests whose
 /// responses have to be filtered.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct AccessControl {
+pub(crate) struct AccessControl {
     /// Connections to secured listeners.
     sessions: BTreeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.

@@ -3,8 +3,8 @@
 //! `OAuthBearerUnsecuredValidatorCallbackHandler`): a JWT without a signature, which names a user and proves nothing.
 //! They are for tests.
 
-use crate::engine::access::failure::{Claim, LoginError, LoginFailure};
-use crate::engine::access::jwt::JwtValidator;
+use crate::access::failure::{Claim, LoginError, LoginFailure};
+use crate::access::jwt::JwtValidator;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde_json::Value;

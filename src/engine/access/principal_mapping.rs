@@ -3,7 +3,7 @@
 //! Rules are separated by commas, and the first match applies. `DEFAULT` uses the distinguished name,
 //! `RULE:PATTERN/REPLACEMENT/` the result of the replacement, followed by `L` or `U` in lower or upper case.
 
-use crate::engine::pattern;
+use crate::pattern;
 use regex_lite::Captures;
 
 enum MappingRule<'a> {

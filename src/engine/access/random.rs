@@ -3,10 +3,10 @@
 //! Clients see outputs of the [`Prng`] in member and topic ids, and can compute the next ones. So the `Prng` only makes
 //! each input unique, and an HMAC with the host's secret key makes the value unpredictable.
 
-use crate::engine::prng::Prng;
-use crate::protocol::sasl::ScramHash;
+use crate::prng::Prng;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use kafkarium_protocol::sasl::ScramHash;
 use ring::hmac::Tag;
 use std::fmt;
 use uuid::Uuid;
@@ -23,12 +23,12 @@ impl fmt::Debug for RandomKey {
 
 impl RandomKey {
     /// A nonce for SCRAM: printable, and without commas.
-    pub(in crate::engine) fn nonce(&self, rng: &mut Prng) -> String {
+    pub(crate) fn nonce(&self, rng: &mut Prng) -> String {
         BASE64_URL_SAFE_NO_PAD.encode(self.sign(rng))
     }
 
     /// A UUID of version 4.
-    pub(in crate::engine) fn uuid(&self, rng: &mut Prng) -> Uuid {
+    pub(crate) fn uuid(&self, rng: &mut Prng) -> Uuid {
         let bytes = *self.sign(rng).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
         uuid::Builder::from_random_bytes(bytes).into_uuid()
     }

@@ -9,15 +9,15 @@
 //!
 //! Invariant: the message for a refused client does not reveal whether the user exists.
 
-use crate::engine::access::delegation::{DelegationTokens, TokenSecretKey};
-use crate::engine::access::failure::{LoginError, LoginFailure};
-use crate::engine::access::jwt::JwtValidator;
-use crate::engine::access::login::CredentialKind;
-use crate::engine::access::oauthbearer;
-use crate::engine::access::scram::{ScramCredential, ScramUsers};
-use crate::protocol::sasl::{SaslMechanism, ScramHash, scram_field};
+use crate::access::delegation::{DelegationTokens, TokenSecretKey};
+use crate::access::failure::{LoginError, LoginFailure};
+use crate::access::jwt::JwtValidator;
+use crate::access::login::CredentialKind;
+use crate::access::oauthbearer;
+use crate::access::scram::{ScramCredential, ScramUsers};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use kafkarium_protocol::sasl::{SaslMechanism, ScramHash, scram_field};
 
 /// The credentials that a login is checked with.
 #[derive(Clone, Copy)]
@@ -257,7 +257,7 @@ impl ScramChallenge {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::engine::access::delegation::DelegationToken;
+    use crate::access::delegation::DelegationToken;
     use std::collections::BTreeMap;
     use std::num::NonZeroU32;
 

@@ -3,9 +3,9 @@
 //! Invariants: keys are never shown, neither by `Debug` nor in a recording. A user has one credential for each
 //! mechanism.
 
-use crate::protocol::sasl::{ITERATIONS_MIN, SaslMechanism, ScramHash};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use kafkarium_protocol::sasl::{ITERATIONS_MIN, SaslMechanism, ScramHash};
 use ring::hmac;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;

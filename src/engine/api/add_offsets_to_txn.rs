@@ -4,14 +4,14 @@
 //! That partition follows from the number of partitions, so it can be added before the topic exists (as in Kafka's
 //! `KafkaApis.handleAddOffsetsToTxnRequest`): clients can look for the group's coordinator afterwards.
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::group::{self, OFFSETS_TOPIC};
-use crate::engine::io::Ctx;
-use crate::engine::txn::AfterCommit;
-use crate::engine::txn::responses::add_offsets_response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::group::{self, OFFSETS_TOPIC};
+use crate::io::Ctx;
+use crate::txn::AfterCommit;
+use crate::txn::responses::add_offsets_response;
 use kafka_protocol::messages::AddOffsetsToTxnRequest;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

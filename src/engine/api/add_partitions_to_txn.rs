@@ -2,20 +2,16 @@
 //! version 3 a client names the partitions of one transaction. From version 4 on a broker names those of several, or
 //! asks whether they were added (KIP-890).
 
-use crate::engine::api::{RequestContext, TransactionApi};
-use crate::engine::broker::Broker;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::topics::is_internal;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
-use crate::engine::txn::responses::txn_error_for_version;
-use crate::engine::txn::{AddPartitionsResult, AddRequester, AfterCommit, TransactionCoordinators};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
-use crate::protocol::peer::AddPartitionsToTxnRequest as Wanted;
+use crate::api::{RequestContext, TransactionApi};
+use crate::broker::Broker;
+use crate::controller::image::MetadataImage;
+use crate::controller::topics::is_internal;
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
+use crate::txn::responses::txn_error_for_version;
+use crate::txn::{AddPartitionsResult, AddRequester, AfterCommit, TransactionCoordinators};
 use indexmap::IndexMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
@@ -23,6 +19,10 @@ use kafka_protocol::messages::{
     add_partitions_to_txn_response as wire,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::peer::AddPartitionsToTxnRequest as Wanted;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ fn flatten_partitions(topics: &[AddPartitionsToTxnTopic]) -> Vec<TopicPartition>
 
 impl Broker {
     /// Adds partitions for a leader, or verifies them.
-    pub(in crate::engine) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddRequester, requested: Wanted) {
+    pub(crate) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddRequester, requested: Wanted) {
         self.with_txns(cx, |txns, cx, context| add_all(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested]));
     }
 }
@@ -177,7 +177,7 @@ fn add_to_transaction(
 }
 
 /// The response in the form of the protocol.
-pub(in crate::engine) fn build_response(version: i16, results: Vec<AddPartitionsResult>) -> Response {
+pub(crate) fn build_response(version: i16, results: Vec<AddPartitionsResult>) -> Response {
     let topics = |added: &AddPartitionsResult| -> Vec<wire::AddPartitionsToTxnTopicResult> {
         let mut topics: IndexMap<&str, Vec<wire::AddPartitionsToTxnPartitionResult>> = IndexMap::new();
         for ((topic, number), error) in &added.results {

@@ -4,16 +4,16 @@
 //! The response does not wait for the move; DescribeLogDirs shows its progress. A directory for a replica that the broker
 //! does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
 
-use crate::engine::api::describe_log_dirs::find_log_dir;
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::io::Ctx;
-use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::api::describe_log_dirs::find_log_dir;
+use crate::api::{ReplicaApi, RequestContext};
+use crate::io::Ctx;
+use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse, TopicName};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 impl ReplicaApi for AlterReplicaLogDirsRequest {
     fn handle(
@@ -53,7 +53,7 @@ fn alter_log_dir(
 }
 
 /// The response with a result for each partition of the request.
-pub(in crate::engine) fn build_response(
+pub(crate) fn build_response(
     request: &AlterReplicaLogDirsRequest,
     mut result_for: impl FnMut(&str, &TopicName, i32) -> ErrorCode,
 ) -> AlterReplicaLogDirsResponse {

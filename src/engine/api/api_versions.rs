@@ -1,14 +1,14 @@
 //! ApiVersions (key 18), v0 to v4: the supported APIs, and the finalized features. A version that is too high is
 //! answered with a v0 body and error 35 (KIP-511).
 
-use crate::engine::api::{BrokerApi, MetadataView, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::controller::features::FEATURES;
-use crate::engine::io::Ctx;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::versions::{FinalizedFeatures, SupportedFeature, api_versions_response};
+use crate::api::{BrokerApi, MetadataView, RequestContext};
+use crate::broker::Broker;
+use crate::controller::features::FEATURES;
+use crate::io::Ctx;
 use kafka_protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::versions::{FinalizedFeatures, SupportedFeature, api_versions_response};
 
 impl BrokerApi for ApiVersionsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {

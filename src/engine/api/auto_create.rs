@@ -3,20 +3,20 @@
 //! the present metadata, and the client repeats the request. `__consumer_offsets`, `__transaction_state` and
 //! `__share_group_state` are created in the same way when a client looks for a coordinator, whatever the setting is.
 
-use crate::engine::active_controller::RequestOrigin;
-use crate::engine::broker::Broker;
-use crate::engine::config::ClusterConfig;
-use crate::engine::group::OFFSETS_TOPIC;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::rpc::RpcPurpose;
-use crate::engine::share::SHARE_TOPIC;
-use crate::engine::txn::TRANSACTIONS_TOPIC;
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{AdminRequest, RequestHeader};
-use crate::protocol::peer::{ForwardRequest, PeerRequest};
+use crate::active_controller::RequestOrigin;
+use crate::broker::Broker;
+use crate::config::ClusterConfig;
+use crate::group::OFFSETS_TOPIC;
+use crate::io::{Ctx, RequestToken};
+use crate::rpc::RpcPurpose;
+use crate::share::SHARE_TOPIC;
+use crate::txn::TRANSACTIONS_TOPIC;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{AdminRequest, RequestHeader};
+use kafkarium_protocol::peer::{ForwardRequest, PeerRequest};
 use std::collections::BTreeSet;
 
 /// How long to wait before a topic's creation is requested again, in milliseconds.
@@ -27,12 +27,7 @@ const UNUSED_TOKEN: RequestToken = RequestToken(u64::MAX);
 
 impl Broker {
     /// Requests the creation of missing topics in a Metadata request.
-    pub(in crate::engine) fn auto_create_topics(
-        &mut self,
-        cx: &mut Ctx,
-        header: &RequestHeader,
-        request: &MetadataRequest,
-    ) {
+    pub(crate) fn auto_create_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, request: &MetadataRequest) {
         let allowed = header.version < 4 || request.allow_auto_topic_creation;
         if !allowed || !self.config.cluster.auto_create_topics_enable {
             return;
@@ -45,25 +40,20 @@ impl Broker {
             .filter_map(|topic| topic.name.as_ref().filter(|_| topic.topic_id.is_nil()))
             .map(|name| name.0.to_string())
             .filter(|name| self.should_create_topic(cx, name))
-            .filter(|name| crate::engine::controller::topics::is_valid_name(name))
+            .filter(|name| crate::controller::topics::is_valid_name(name))
             .collect();
         self.create_topics(cx, header, missing.into_iter().collect());
     }
 
     /// Creates a topic for coordinators, unless it exists or its creation was just requested.
-    pub(in crate::engine) fn create_internal_topic(&mut self, cx: &mut Ctx, header: &RequestHeader, name: &str) {
+    pub(crate) fn create_internal_topic(&mut self, cx: &mut Ctx, header: &RequestHeader, name: &str) {
         if self.should_create_topic(cx, name) {
             self.create_topics(cx, header, vec![name.to_owned()]);
         }
     }
 
     /// Creates the internal topics of a Kafka Streams application.
-    pub(in crate::engine) fn create_streams_topics(
-        &mut self,
-        cx: &mut Ctx,
-        header: &RequestHeader,
-        topics: Vec<CreatableTopic>,
-    ) {
+    pub(crate) fn create_streams_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, topics: Vec<CreatableTopic>) {
         let missing: Vec<CreatableTopic> =
             topics.into_iter().filter(|topic| self.should_create_topic(cx, topic.name.as_str())).collect();
         self.send_create_topics(cx, header, missing);

@@ -1,20 +1,20 @@
 //! ConsumerGroupDescribe (key 69, versions 0 and 1, KIP-848): the committed state, epochs and members of a consumer
 //! group. Classic groups are not found.
 
-use crate::engine::api::{GroupApi, RequestContext, visible};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::consumer::record::{ConsumerMember, Partitions};
-use crate::engine::group::consumer::update::select_assignor;
-use crate::engine::group::responses::text;
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext, visible};
+use crate::controller::image::MetadataImage;
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::consumer::record::{ConsumerMember, Partitions};
+use crate::group::consumer::update::select_assignor;
+use crate::group::responses::text;
+use crate::io::Ctx;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,23 +2,23 @@
 //! gets its assignment, and leaves. From version 1 on clients choose their member ids, and can subscribe with a regular
 //! expression.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::controller::features::GROUP_VERSION;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::consumer::assignor::Assignor;
-use crate::engine::group::consumer::handlers::heartbeat_error_response;
-use crate::engine::group::consumer::heartbeat::{ConsumerHeartbeat, LEAVE_EPOCH};
-use crate::engine::group::consumer::image::STATIC_LEAVE_EPOCH;
-use crate::engine::group::consumer::record::Partitions;
-use crate::engine::group::consumer::update::GroupError;
-use crate::engine::group::responses::client_host;
-use crate::engine::io::Ctx;
-use crate::engine::pattern;
-use crate::protocol::codec::RequestHeader;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::api::{GroupApi, RequestContext};
+use crate::controller::features::GROUP_VERSION;
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::consumer::assignor::Assignor;
+use crate::group::consumer::handlers::heartbeat_error_response;
+use crate::group::consumer::heartbeat::{ConsumerHeartbeat, LEAVE_EPOCH};
+use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
+use crate::group::consumer::record::Partitions;
+use crate::group::consumer::update::GroupError;
+use crate::group::responses::client_host;
+use crate::io::Ctx;
+use crate::pattern;
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
+use kafkarium_protocol::codec::RequestHeader;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::sync::Arc;
 
 /// The first version in which the client generates its member id.

@@ -8,16 +8,14 @@
 //! Deviation: without `delegation.token.secret.key` every listener returns that reason. On a listener without a login,
 //! Kafka returns that the request is not allowed there.
 
-use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::delegation::{DelegationToken, TokenSecretKey, USER_TYPE, split_principal};
-use crate::engine::access::login::{ANONYMOUS, ClientIdentity, CredentialKind};
-use crate::engine::access::rules::Authorizer;
-use crate::engine::api::{BrokerApi, MetadataView, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::controller::access::tokens::{create_token_response, token_owner};
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::access::acl::{Operation, ResourceType};
+use crate::access::delegation::{DelegationToken, TokenSecretKey, USER_TYPE, split_principal};
+use crate::access::login::{ANONYMOUS, ClientIdentity, CredentialKind};
+use crate::access::rules::Authorizer;
+use crate::api::{BrokerApi, MetadataView, RequestContext};
+use crate::broker::Broker;
+use crate::controller::access::tokens::{create_token_response, token_owner};
+use crate::io::Ctx;
 use bytes::Bytes;
 use kafka_protocol::messages::describe_delegation_token_response::{
     DescribedDelegationToken, DescribedDelegationTokenRenewer,
@@ -26,6 +24,8 @@ use kafka_protocol::messages::{
     CreateDelegationTokenRequest, DescribeDelegationTokenRequest, DescribeDelegationTokenResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 
 /// The first version whose response has a token's requester.
 const REQUESTER_FROM: i16 = 3;
@@ -34,7 +34,7 @@ const REQUESTER_FROM: i16 = 3;
 ///
 /// # Errors
 /// The reason for the refusal.
-pub(in crate::engine) fn token_requester<'a>(
+pub(crate) fn token_requester<'a>(
     view: &MetadataView<'a>,
     caller: &'a RequestContext,
 ) -> Result<(&'a TokenSecretKey, &'a ClientIdentity), ErrorCode> {
@@ -44,7 +44,7 @@ pub(in crate::engine) fn token_requester<'a>(
 }
 
 /// Checks a request for a new token on the broker.
-pub(in crate::engine) fn validate_create_token(
+pub(crate) fn validate_create_token(
     view: &MetadataView,
     caller: &RequestContext,
     request: &CreateDelegationTokenRequest,

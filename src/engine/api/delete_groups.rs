@@ -1,13 +1,13 @@
 //! DeleteGroups (key 42, versions 0 to 2, KIP-229): deletes groups without members, with their offsets. The response is
 //! sent when all deletions are committed.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::io::Ctx;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupId};
+use kafkarium_protocol::codec::Response;
 use std::collections::BTreeSet;
 
 impl GroupApi for DeleteGroupsRequest {

@@ -3,15 +3,15 @@
 //! Invariant: no record at or above the high watermark is deleted. The response is sent when the log start offset of
 //! every in-sync replica has reached the requested one (KIP-107). Internal topics keep their records.
 
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::controller::topics;
-use crate::engine::io::Ctx;
-use crate::engine::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor};
-use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::api::{ReplicaApi, RequestContext};
+use crate::controller::topics;
+use crate::io::Ctx;
+use crate::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor};
+use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 /// The value that means the high watermark (`DeleteRecordsRequest.HIGH_WATERMARK`).
 const HIGH_WATERMARK: i64 = -1;

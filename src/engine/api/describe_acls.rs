@@ -1,16 +1,16 @@
 //! DescribeAcls (key 29, versions 1 to 3).
 
-use crate::engine::access::acl::Acl;
-use crate::engine::access::filter::AclFilter;
-use crate::engine::api::{ImageApi, MetadataView};
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::access::acl::Acl;
+use crate::access::filter::AclFilter;
+use crate::api::{ImageApi, MetadataView};
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 
 /// An error response without ACLs.
-pub(in crate::engine) fn error_response(error: ErrorCode, message: &'static str) -> DescribeAclsResponse {
+pub(crate) fn error_response(error: ErrorCode, message: &'static str) -> DescribeAclsResponse {
     let message = Some(StrBytes::from_static_str(message));
     DescribeAclsResponse::default().with_error_code(error.code()).with_error_message(message)
 }

@@ -1,13 +1,13 @@
 //! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a filter matches (`ClientQuotasImage.describe`).
 
-use crate::engine::api::{ImageApi, MetadataView};
-use crate::engine::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::api::{ImageApi, MetadataView};
+use crate::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use kafka_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 
 /// How a part of the filter matches: a name, every other one, or any of a kind.
@@ -92,8 +92,8 @@ fn quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaKey, QuotaLimit>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::record::MetadataRecord;
-    use crate::engine::quota::image::QuotaImage;
+    use crate::controller::record::MetadataRecord;
+    use crate::quota::image::QuotaImage;
 
     fn component(part: &'static str) -> ComponentData {
         let (kind, pattern) = part.split_once('=').expect("a kind and a name");

@@ -3,12 +3,12 @@
 //! Controllers have no listener of their own, so a request for the endpoints of controllers gets the error that this is
 //! a broker (KIP-919).
 
-use crate::engine::api::{ImageApi, MetadataView, visible};
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::api::{ImageApi, MetadataView, visible};
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId as WireBrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;

@@ -4,21 +4,21 @@
 //! As in Kafka, a broker describes only itself, and clients send the request to that broker. There are no loggers, so
 //! their list is empty.
 
-use crate::engine::api::{ImageApi, MetadataView};
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::config_entries::{self, ConfigEntry};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::ConfigResource;
-use crate::engine::controller::topics;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::api::{ImageApi, MetadataView};
+use crate::config::ClusterConfig;
+use crate::controller::config_entries::{self, ConfigEntry};
+use crate::controller::image::MetadataImage;
+use crate::controller::record::ConfigResource;
+use crate::controller::topics;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use kafka_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 
 /// The loggers of a broker (`ConfigResource.Type.BROKER_LOGGER`).

@@ -1,17 +1,17 @@
 //! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions and assignments are
 //! returned only for a stable group.
 
-use crate::engine::api::{GroupApi, RequestContext, visible};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::classic::{ClassicGroup, GroupState};
-use crate::engine::group::member::ClassicGroupMember;
-use crate::engine::group::{GroupCoordinators, responses};
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext, visible};
+use crate::coordinator::CoordinatorContext;
+use crate::group::classic::{ClassicGroup, GroupState};
+use crate::group::member::ClassicGroupMember;
+use crate::group::{GroupCoordinators, responses};
+use crate::io::Ctx;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 
 /// The state of a group that does not exist.

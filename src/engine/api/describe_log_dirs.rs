@@ -2,18 +2,18 @@
 //! (KIP-113, KIP-827). The names of the directories and the sizes of their disks are constants, because the engine uses no
 //! files.
 
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::io::Ctx;
-use crate::engine::replica::partition::Replica;
-use crate::engine::replica::{ReplicaEnv, ReplicaManager};
-use crate::protocol::codec::Response;
-use crate::protocol::ids::{BrokerId, LogDir, PartitionId};
+use crate::api::{ReplicaApi, RequestContext};
+use crate::io::Ctx;
+use crate::replica::partition::Replica;
+use crate::replica::{ReplicaEnv, ReplicaManager};
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
 use kafka_protocol::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::{BrokerId, LogDir, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An unknown size.
@@ -28,7 +28,7 @@ pub fn log_dir_path(broker: BrokerId, dir: LogDir) -> String {
 }
 
 /// This broker's log directory with a name.
-pub(in crate::engine) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDir> {
+pub(crate) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDir> {
     LogDir::all(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
 }
 

@@ -3,16 +3,16 @@
 //! Any replica answers, not only the leader (`Partition.activeProducerState`), because
 //! `kafka-transactions find-hanging --broker-id` asks a broker for all its partitions.
 
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::controller::topics;
-use crate::engine::io::Ctx;
-use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::api::{ReplicaApi, RequestContext};
+use crate::controller::topics;
+use crate::io::Ctx;
+use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
 /// Responds with the producers in this broker's replicas.
@@ -60,7 +60,7 @@ fn active_producers(
     id: PartitionId,
 ) -> Result<Vec<ProducerState>, ErrorCode> {
     let replica = replicas.find_replica(env, id, -1, ReplicaAccess::AnyReplica)?;
-    let describe = |producer: crate::engine::log::ProducerSummary| {
+    let describe = |producer: crate::log::ProducerSummary| {
         ProducerState::default()
             .with_producer_id(ProducerId(producer.producer_id))
             .with_producer_epoch(i32::from(producer.producer_epoch))

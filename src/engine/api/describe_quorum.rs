@@ -1,18 +1,18 @@
 //! DescribeQuorum (key 55), answered by the active controller: the epoch, the high watermark, and the log end offset of
 //! each voter and observer (KIP-595, KIP-836, KIP-853).
 
-use crate::engine::api::QuorumApi;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::Ctx;
-use crate::engine::quorum::Quorum;
-use crate::engine::time::{Instant, WallTime};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::api::QuorumApi;
+use crate::controller::image::MetadataImage;
+use crate::io::Ctx;
+use crate::quorum::Quorum;
+use crate::time::{Instant, WallTime};
 use kafka_protocol::messages::describe_quorum_request::TopicData as AskedTopic;
 use kafka_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 
 /// The metadata log's name.
 const TOPIC: &str = "__cluster_metadata";

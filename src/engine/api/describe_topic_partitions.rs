@@ -3,12 +3,10 @@
 //! Invariant: pages have no gaps and no repetitions as long as topics do not change. Topics are ordered by name,
 //! partitions by number, and the cursor is the first partition of the next page.
 
-use crate::engine::api::{ImageApi, MetadataView, visible};
-use crate::engine::controller::image::{MetadataImage, TopicImage};
-use crate::engine::controller::record::PartitionState;
-use crate::engine::controller::{configs, topics};
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::api::{ImageApi, MetadataView, visible};
+use crate::controller::image::{MetadataImage, TopicImage};
+use crate::controller::record::PartitionState;
+use crate::controller::{configs, topics};
 use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
@@ -16,6 +14,8 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 
 impl ImageApi for DescribeTopicPartitionsRequest {

@@ -1,17 +1,17 @@
 //! DescribeTransactions (key 65, version 0): the committed state of transactional ids (KIP-664).
 
-use crate::engine::api::{RequestContext, TransactionApi};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::txn::TransactionCoordinators;
-use crate::engine::txn::metadata::TransactionMetadata;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{RequestContext, TransactionApi};
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::txn::TransactionCoordinators;
+use crate::txn::metadata::TransactionMetadata;
 use kafka_protocol::messages::describe_transactions_response::{TopicData, TransactionState};
 use kafka_protocol::messages::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, ProducerId, TopicName, TransactionalId,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 
 /// Responds with the state of each transactional id.
 impl TransactionApi for DescribeTransactionsRequest {

@@ -1,16 +1,16 @@
 //! DescribeUserScramCredentials (key 50, version 0, KIP-554): the users with a SCRAM password, and the number of
 //! iterations.
 
-use crate::engine::access::scram::{ScramCredential, mechanism_code};
-use crate::engine::api::{ImageApi, MetadataView};
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::sasl::SaslMechanism;
+use crate::access::scram::{ScramCredential, mechanism_code};
+use crate::api::{ImageApi, MetadataView};
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
 use kafka_protocol::messages::{DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::sasl::SaslMechanism;
 use std::collections::BTreeMap;
 
 const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the same user twice in a single request";

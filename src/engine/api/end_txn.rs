@@ -1,15 +1,15 @@
 //! EndTxn (key 26, versions 0 to 5): commits or aborts a transaction. The response is sent when the decision is
 //! committed; the markers follow. From version 5 on the producer continues with a new epoch (KIP-890).
 
-use crate::engine::api::{RequestContext, TransactionApi};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::txn::metadata::{EPOCH_BUMP_VERSION, EndTxnOutcome, EndTxnParams};
-use crate::engine::txn::responses::end_txn_response;
-use crate::engine::txn::{AfterCommit, TransactionCoordinators};
-use crate::protocol::error::ErrorCode;
+use crate::api::{RequestContext, TransactionApi};
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::txn::metadata::{EPOCH_BUMP_VERSION, EndTxnOutcome, EndTxnParams};
+use crate::txn::responses::end_txn_response;
+use crate::txn::{AfterCommit, TransactionCoordinators};
 use kafka_protocol::messages::EndTxnRequest;
+use kafkarium_protocol::error::ErrorCode;
 
 /// The first version whose clients use transaction version 2.
 const TRANSACTION_V2_FROM: i16 = 5;

@@ -7,20 +7,20 @@
 //! Deviations from Kafka: a batch is never cut. The only `replica.selector.class` is the `RackAwareReplicaSelector`.
 //! `replica_id` is ignored, because every client of this API is a consumer.
 
-use crate::engine::access::rules::Authorizer;
-use crate::engine::api::list_offsets::is_isolation_level;
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::replica::partition::Replica;
-use crate::engine::replica::session::{FetchParams, FetchSet, FetchSlot, FetchSource, ParkedFetch, PartitionWatcher};
-use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint, resolve_topic};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::fetch::{AbortedTransaction, FetchReply, FetchReplyPartition, FetchReplyTopic, NodeEndpoint};
-use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
+use crate::access::rules::Authorizer;
+use crate::api::list_offsets::is_isolation_level;
+use crate::api::{ReplicaApi, RequestContext};
+use crate::controller::image::MetadataImage;
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::replica::partition::Replica;
+use crate::replica::session::{FetchParams, FetchSet, FetchSlot, FetchSource, ParkedFetch, PartitionWatcher};
+use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint, resolve_topic};
 use kafka_protocol::messages::FetchRequest;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::{AbortedTransaction, FetchReply, FetchReplyPartition, FetchReplyTopic, NodeEndpoint};
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::BTreeMap;
 
 /// The first version with topic ids.
@@ -97,7 +97,7 @@ struct FetchDraft {
 
 impl ReplicaManager {
     /// Responds to a fetch if there are enough records, or if it may not wait any longer.
-    pub(in crate::engine) fn try_complete_fetch(
+    pub(crate) fn try_complete_fetch(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,

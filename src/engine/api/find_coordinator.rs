@@ -4,28 +4,28 @@
 //! The internal topic is created at the first request. Until then there is no coordinator, and clients repeat the
 //! request. The key of a share partition is `group:topic id:partition` (from version 6 on, KIP-932).
 
-use crate::engine::api::{BrokerApi, RequestContext, visible};
-use crate::engine::broker::Broker;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::{self, OFFSETS_TOPIC};
-use crate::engine::io::Ctx;
-use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
-use crate::engine::txn::{self, TRANSACTIONS_TOPIC};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::api::{BrokerApi, RequestContext, visible};
+use crate::broker::Broker;
+use crate::controller::image::MetadataImage;
+use crate::group::{self, OFFSETS_TOPIC};
+use crate::io::Ctx;
+use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
+use crate::txn::{self, TRANSACTIONS_TOPIC};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 
 /// The kind of key that is a group's name.
-pub(in crate::engine) const GROUP_KEY: i8 = 0;
+pub(crate) const GROUP_KEY: i8 = 0;
 /// The kind of key that is a transactional id.
-pub(in crate::engine) const TRANSACTION_KEY: i8 = 1;
+pub(crate) const TRANSACTION_KEY: i8 = 1;
 /// The kind of key that is a share partition.
-pub(in crate::engine) const SHARE_KEY: i8 = 2;
+pub(crate) const SHARE_KEY: i8 = 2;
 /// The first version with several keys.
-pub(in crate::engine) const BATCHED_KEYS_FROM: i16 = 4;
+pub(crate) const BATCHED_KEYS_FROM: i16 = 4;
 
 /// Responds, and requests the creation of a missing internal topic.
 impl BrokerApi for FindCoordinatorRequest {

@@ -2,17 +2,17 @@
 //! while if there is none (Kafka's `ForwardingManager`). After the timeout the response is REQUEST_TIMED_OUT, which
 //! clients retry.
 
-use crate::engine::active_controller::RequestOrigin;
-use crate::engine::api::{AdminApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::controller::admin::Requester;
-use crate::engine::io::{Ctx, RequestToken, Wake};
-use crate::engine::rpc::{Rpc, RpcFailure, RpcPurpose};
-use crate::engine::time::Instant;
-use crate::protocol::api::for_each_admin_api;
-use crate::protocol::codec::{AdminRequest, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
+use crate::active_controller::RequestOrigin;
+use crate::api::{AdminApi, RequestContext};
+use crate::broker::Broker;
+use crate::controller::admin::Requester;
+use crate::io::{Ctx, RequestToken, Wake};
+use crate::rpc::{Rpc, RpcFailure, RpcPurpose};
+use crate::time::Instant;
+use kafkarium_protocol::api::for_each_admin_api;
+use kafkarium_protocol::codec::{AdminRequest, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long an admin request may wait for a controller, in milliseconds (`request.timeout.ms` of Kafka's brokers).
@@ -104,7 +104,7 @@ impl ForwardQueue {
 
 impl Broker {
     /// Accepts a client's request for the controller.
-    pub(in crate::engine) fn forward(&mut self, cx: &mut Ctx, caller: RequestContext, request: AdminRequest) {
+    pub(crate) fn forward(&mut self, cx: &mut Ctx, caller: RequestContext, request: AdminRequest) {
         let deadline = cx.now.plus_millis(FORWARD_TIMEOUT_MS);
         let principal = self.principal_of(caller.connection).to_owned();
         let forward = ForwardRequest { header: caller.header, request, principal: Some(principal) };
@@ -113,7 +113,7 @@ impl Broker {
     }
 
     /// Sends requests that waited for a controller, if there is one now.
-    pub(in crate::engine) fn resend_forwards(&mut self, cx: &mut Ctx) {
+    pub(crate) fn resend_forwards(&mut self, cx: &mut Ctx) {
         self.forwards.end_backoffs(cx.now);
         if self.forwards.unsent.is_empty() {
             return;
@@ -134,12 +134,7 @@ impl Broker {
     }
 
     /// Handles a request as the controller, if this broker still is it.
-    pub(in crate::engine) fn handle_admin_locally(
-        &mut self,
-        cx: &mut Ctx,
-        origin: RequestOrigin,
-        forward: &ForwardRequest,
-    ) {
+    pub(crate) fn handle_admin_locally(&mut self, cx: &mut Ctx, origin: RequestOrigin, forward: &ForwardRequest) {
         if self.controller.is_some() {
             self.answer_as_controller(cx, origin, Requester::from_forward(forward), &forward.request);
         } else if let RequestOrigin::PeerForward { broker, correlation_id } = origin {
@@ -164,7 +159,7 @@ impl Broker {
     }
 
     /// Handles the controller's response to a forwarded request.
-    pub(in crate::engine) fn on_forward_result(
+    pub(crate) fn on_forward_result(
         &mut self,
         cx: &mut Ctx,
         token: RequestToken,
@@ -183,7 +178,7 @@ impl Broker {
     }
 
     /// Answers requests that found no controller before the timeout.
-    pub(in crate::engine) fn expire_forwards(&mut self, cx: &mut Ctx) {
+    pub(crate) fn expire_forwards(&mut self, cx: &mut Ctx) {
         for (token, forward) in self.forwards.take_expired(cx.now) {
             let ForwardRequest { header, request, .. } = forward.request;
             cx.respond(token, request.error_response(header.version, ErrorCode::RequestTimedOut));
@@ -193,12 +188,12 @@ impl Broker {
 
 /// A function for each part in the API table that is on the controller's broker.
 mod dispatch {
-    use crate::engine::active_controller::RequestOrigin;
-    use crate::engine::api::raft_voters::VotersApi;
-    use crate::engine::api::{ControllerApi, QuorumApi};
-    use crate::engine::broker::Broker;
-    use crate::engine::controller::admin::Requester;
-    use crate::engine::io::Ctx;
+    use crate::active_controller::RequestOrigin;
+    use crate::api::raft_voters::VotersApi;
+    use crate::api::{ControllerApi, QuorumApi};
+    use crate::broker::Broker;
+    use crate::controller::admin::Requester;
+    use crate::io::Ctx;
 
     pub fn controller(
         broker: &mut Broker,
@@ -254,9 +249,9 @@ for_each_admin_api!(define_admin_routes);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::api::ApiKey;
-    use crate::protocol::codec::RequestHeader;
     use kafka_protocol::messages::UpdateFeaturesRequest;
+    use kafkarium_protocol::api::ApiKey;
+    use kafkarium_protocol::codec::RequestHeader;
 
     #[test]
     fn a_rejected_request_is_retried_after_a_backoff() {

@@ -1,12 +1,12 @@
 //! Heartbeat (key 12, versions 0 to 4): the response tells a member whether it has to join again.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::io::Ctx;
 use kafka_protocol::messages::{HeartbeatRequest, HeartbeatResponse};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 impl GroupApi for HeartbeatRequest {

@@ -4,16 +4,16 @@
 //! Deviation: keeping a prepared transaction (KIP-939) is refused with UNSUPPORTED_VERSION, as in Kafka until it
 //! supports this.
 
-use crate::engine::api::{RequestContext, TransactionApi};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::txn::metadata::{InitOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata};
-use crate::engine::txn::responses::init_producer_id_response;
-use crate::engine::txn::shard::TransactionShard;
-use crate::engine::txn::{AfterCommit, TransactionCoordinators};
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::api::{RequestContext, TransactionApi};
+use crate::coordinator::CoordinatorContext;
+use crate::io::{Ctx, RequestToken};
+use crate::txn::metadata::{InitOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata};
+use crate::txn::responses::init_producer_id_response;
+use crate::txn::shard::TransactionShard;
+use crate::txn::{AfterCommit, TransactionCoordinators};
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Responds at once, after the commit, or when the controller has sent the next block.
@@ -88,7 +88,7 @@ fn init_transactional_id(
 }
 
 /// Sends a producer its id, with epoch 0.
-pub(in crate::engine) fn send_producer_id(cx: &mut Ctx, token: RequestToken, producer_id: i64) {
+pub(crate) fn send_producer_id(cx: &mut Ctx, token: RequestToken, producer_id: i64) {
     let response = InitProducerIdResponse::default().with_producer_id(ProducerId(producer_id)).with_producer_epoch(0);
     cx.respond(token, Response::InitProducerId(response));
 }

@@ -1,15 +1,15 @@
 //! JoinGroup (key 11, versions 0 to 9). The response is sent when the new generation starts.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::member::{JoinParams, WaitingRequest};
-use crate::engine::group::responses::{client_host, join_error_response};
-use crate::engine::io::Ctx;
-use crate::protocol::codec::RequestHeader;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::member::{JoinParams, WaitingRequest};
+use crate::group::responses::{client_host, join_error_response};
+use crate::io::Ctx;
 use bytes::Bytes;
 use kafka_protocol::messages::JoinGroupRequest;
+use kafkarium_protocol::codec::RequestHeader;
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Passes a client's JoinGroup to its group.

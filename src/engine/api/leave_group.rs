@@ -1,14 +1,14 @@
 //! LeaveGroup (key 13, versions 0 to 5): removes one member, or from version 3 on several, also by `group.instance.id`.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::{GroupCoordinators, GroupFollowUp};
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::{GroupCoordinators, GroupFollowUp};
+use crate::io::Ctx;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
 use kafka_protocol::messages::{LeaveGroupRequest, LeaveGroupResponse};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 const BATCHED_MEMBERS_FROM: i16 = 3;

@@ -1,14 +1,14 @@
 //! ListConfigResources (key 74, KIP-1142): the resources with a configuration. Version 0 returns the subscriptions of
 //! client metrics.
 
-use crate::engine::api::{ImageApi, MetadataView};
-use crate::engine::controller::record::ConfigResource as Owner;
-use crate::engine::telemetry::subscriptions;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::api::{ImageApi, MetadataView};
+use crate::controller::record::ConfigResource as Owner;
+use crate::telemetry::subscriptions;
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;

@@ -1,17 +1,17 @@
 //! ListGroups (key 16, versions 0 to 5): the groups that this broker coordinates. Clients ask every broker.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::classic::ClassicGroup;
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
-use crate::engine::group::{GroupCoordinators, responses};
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::classic::ClassicGroup;
+use crate::group::shard::GroupShard;
+use crate::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use crate::group::{GroupCoordinators, responses};
+use crate::io::Ctx;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 
 /// The type of groups of the classic protocol.
 const CLASSIC: &str = "classic";

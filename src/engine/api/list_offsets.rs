@@ -4,16 +4,16 @@
 //! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that offsets never
 //! decrease (KIP-207). There is no tiered storage: all records are local.
 
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::io::Ctx;
-use crate::engine::replica::partition::Replica;
-use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::api::{ReplicaApi, RequestContext};
+use crate::io::Ctx;
+use crate::replica::partition::Replica;
+use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use kafka_protocol::messages::ListOffsetsResponse;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
 const LATEST: i64 = -1;
@@ -91,7 +91,7 @@ fn partition_response(
 }
 
 /// Whether there is such an isolation level: read uncommitted or committed (`IsolationLevel.forId`).
-pub(in crate::engine) fn is_isolation_level(level: i8) -> bool {
+pub(crate) fn is_isolation_level(level: i8) -> bool {
     matches!(level, 0 | 1)
 }
 

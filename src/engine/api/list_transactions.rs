@@ -1,18 +1,18 @@
 //! ListTransactions (key 66, versions 0 to 2): the transactional ids that a broker coordinates, filtered by state,
 //! producer, duration (KIP-994) and a regular expression for their names (KIP-1152).
 
-use crate::engine::api::{RequestContext, TransactionApi};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::pattern;
-use crate::engine::txn::TransactionCoordinators;
-use crate::engine::txn::metadata::{TransactionMetadata, TransactionStatus};
-use crate::engine::txn::shard::TransactionShard;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{RequestContext, TransactionApi};
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::pattern;
+use crate::txn::TransactionCoordinators;
+use crate::txn::metadata::{TransactionMetadata, TransactionStatus};
+use crate::txn::shard::TransactionShard;
 use kafka_protocol::messages::list_transactions_response::TransactionState;
 use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse, ProducerId, TransactionalId};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 
 /// Responds with all transactions that match the filters.
 impl TransactionApi for ListTransactionsRequest {

@@ -58,28 +58,28 @@ pub mod txn_offset_commit;
 pub mod visible;
 pub mod write_txn_markers;
 
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::broker::Broker;
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::admin::AdminContext;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::secrets;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::quorum::Quorum;
-use crate::engine::replica::{ReplicaEnv, ReplicaManager};
-use crate::engine::share::leader::SharePartitionManager;
-use crate::engine::txn::TransactionCoordinators;
-use crate::protocol::api::for_each_api;
-use crate::protocol::codec::{Request, RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, ConnectionId};
+use crate::access::login::ClientIdentity;
+use crate::broker::Broker;
+use crate::config::ClusterConfig;
+use crate::controller::admin::AdminContext;
+use crate::controller::image::MetadataImage;
+use crate::controller::secrets;
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::io::{Ctx, RequestToken};
+use crate::quorum::Quorum;
+use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::share::leader::SharePartitionManager;
+use crate::txn::TransactionCoordinators;
+use kafkarium_protocol::api::for_each_api;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use std::sync::Arc;
 
 /// The origin and the version of a request.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct RequestContext {
+pub(crate) struct RequestContext {
     /// Identifies the request.
     pub token: RequestToken,
     pub connection: ConnectionId,
@@ -92,7 +92,7 @@ pub(in crate::engine) struct RequestContext {
 
 /// What every broker knows about the cluster.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct MetadataView<'a> {
+pub(crate) struct MetadataView<'a> {
     /// The metadata that it has applied.
     pub image: &'a MetadataImage,
     /// The configuration that all brokers share.
@@ -104,17 +104,17 @@ pub(in crate::engine) struct MetadataView<'a> {
 }
 
 /// A request that every broker answers from its metadata.
-pub(in crate::engine) trait ImageApi {
+pub(crate) trait ImageApi {
     fn handle(view: &MetadataView, header: &RequestHeader, request: &Self) -> Response;
 }
 
 /// A request that the replicas on a broker answer, at once or later.
-pub(in crate::engine) trait ReplicaApi {
+pub(crate) trait ReplicaApi {
     fn handle(replicas: &mut ReplicaManager, cx: &mut Ctx, env: &ReplicaEnv, caller: &RequestContext, request: &Self);
 }
 
 /// A request that group coordinators answer, at once or later.
-pub(in crate::engine) trait GroupApi {
+pub(crate) trait GroupApi {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -125,7 +125,7 @@ pub(in crate::engine) trait GroupApi {
 }
 
 /// A request that transaction coordinators answer, at once or later.
-pub(in crate::engine) trait TransactionApi {
+pub(crate) trait TransactionApi {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -136,7 +136,7 @@ pub(in crate::engine) trait TransactionApi {
 }
 
 /// A request that the leaders of share partitions answer, at once or later.
-pub(in crate::engine) trait ShareApi {
+pub(crate) trait ShareApi {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,
@@ -147,18 +147,18 @@ pub(in crate::engine) trait ShareApi {
 }
 
 /// A request that needs several parts of a broker.
-pub(in crate::engine) trait BrokerApi {
+pub(crate) trait BrokerApi {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self);
 }
 
 /// A request that the controller's broker answers, whichever broker gets it.
-pub(in crate::engine) trait AdminApi {
+pub(crate) trait AdminApi {
     /// The response with an error in every part, for a version.
     fn error_response(&self, version: i16, error: ErrorCode) -> Response;
 }
 
 /// An admin request that the active controller decides.
-pub(in crate::engine) trait ControllerApi: AdminApi {
+pub(crate) trait ControllerApi: AdminApi {
     /// The checks of the receiving broker before it forwards the request.
     fn validate_on_broker(&self, _view: &MetadataView, _caller: &RequestContext) -> Option<Response> {
         None
@@ -168,7 +168,7 @@ pub(in crate::engine) trait ControllerApi: AdminApi {
 }
 
 /// An admin request that the leader of the metadata quorum answers at once.
-pub(in crate::engine) trait QuorumApi: AdminApi {
+pub(crate) trait QuorumApi: AdminApi {
     fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
 }
 
@@ -177,10 +177,10 @@ mod dispatch {
     use super::{
         BrokerApi, ControllerApi, GroupApi, ImageApi, QuorumApi, ReplicaApi, RequestContext, ShareApi, TransactionApi,
     };
-    use crate::engine::api::raft_voters::VotersApi;
-    use crate::engine::broker::Broker;
-    use crate::engine::io::Ctx;
-    use crate::protocol::codec::AdminRequest;
+    use crate::api::raft_voters::VotersApi;
+    use crate::broker::Broker;
+    use crate::io::Ctx;
+    use kafkarium_protocol::codec::AdminRequest;
 
     pub fn image<R: ImageApi>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         let response = R::handle(&broker.metadata_view(), &caller.header, &request);
@@ -242,7 +242,7 @@ macro_rules! define_routes {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         impl Broker {
             /// Passes a client's request to the part that answers it. Removes secrets first.
-            pub(in crate::engine) fn on_request(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
+            pub(crate) fn on_request(&mut self, cx: &mut Ctx, caller: RequestContext, request: Request) {
                 let request = secrets::strip_secrets(&request).unwrap_or(request);
                 match request { $(Request::$name(request) => dispatch::$by(self, cx, caller, request),)* }
             }
@@ -253,7 +253,7 @@ for_each_api!(define_routes);
 
 impl Broker {
     /// What this broker knows about the cluster.
-    pub(in crate::engine) fn metadata_view(&self) -> MetadataView<'_> {
+    pub(crate) fn metadata_view(&self) -> MetadataView<'_> {
         let controller = self.controller_id();
         MetadataView { image: &self.image, config: &self.config.cluster, broker: self.config.broker, controller }
     }

@@ -1,23 +1,23 @@
 //! OffsetCommit (key 8, versions 2 to 10): commits the offsets of a group. The response is sent when every in-sync
 //! replica has them. From version 10 on topics are identified by id.
 
-use crate::engine::api::visible::resolve_offsets_topic;
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::controller::image::{MetadataImage, TopicImage};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::classic::GroupState;
-use crate::engine::group::offsets::{Committer, validate_commit};
-use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::mutant::Mutant;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::api::visible::resolve_offsets_topic;
+use crate::api::{GroupApi, RequestContext};
+use crate::controller::image::{MetadataImage, TopicImage};
+use crate::coordinator::CoordinatorContext;
+use crate::group::classic::GroupState;
+use crate::group::offsets::{Committer, validate_commit};
+use crate::group::record::{CommittedOffset, GroupRecord};
+use crate::group::shard::GroupShard;
+use crate::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
+use crate::io::{Ctx, RequestToken};
+use crate::mutant::Mutant;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::sync::Arc;
 
 impl GroupApi for OffsetCommitRequest {

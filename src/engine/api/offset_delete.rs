@@ -1,15 +1,15 @@
 //! OffsetDelete (key 47, version 0, KIP-496): deletes the committed offsets of topics that no member of the group
 //! subscribes to.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::offsets::{tombstone, validate_offset_delete};
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
-use crate::engine::io::Ctx;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::offsets::{tombstone, validate_offset_delete};
+use crate::group::shard::GroupShard;
+use crate::group::{GroupCoordinators, GroupFollowUp, GroupOutcome};
+use crate::io::Ctx;
 use kafka_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Deletes offsets, and responds when that is committed.

@@ -6,24 +6,24 @@
 //! its epoch (version 9, KIP-848), and gets an error if it is outdated. From version 10 on topics are identified by id;
 //! offsets of deleted topics cannot be returned then.
 
-use crate::engine::api::visible::resolve_offsets_topic;
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::image::GroupImage;
-use crate::engine::group::offsets::{has_mismatched_topic_id, validate_fetch};
-use crate::engine::group::record::CommittedOffset;
-use crate::engine::group::{GroupCoordinators, responses};
-use crate::engine::io::Ctx;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
+use crate::api::visible::resolve_offsets_topic;
+use crate::api::{GroupApi, RequestContext};
+use crate::controller::image::MetadataImage;
+use crate::coordinator::CoordinatorContext;
+use crate::group::image::GroupImage;
+use crate::group::offsets::{has_mismatched_topic_id, validate_fetch};
+use crate::group::record::CommittedOffset;
+use crate::group::{GroupCoordinators, responses};
+use crate::io::Ctx;
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
     OffsetFetchResponseTopics,
 };
 use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use std::collections::BTreeSet;
 
 const BATCHED_GROUPS_FROM: i16 = 8;

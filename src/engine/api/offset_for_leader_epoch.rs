@@ -1,15 +1,15 @@
 //! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101, KIP-279, KIP-320), for
 //! consumers that check whether their records were truncated. Followers get it with their fetches (KIP-595).
 
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::io::Ctx;
-use crate::engine::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{EpochEnd, PartitionId};
+use crate::api::{ReplicaApi, RequestContext};
+use crate::io::Ctx;
+use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{EpochEnd, PartitionId};
 
 /// Responds with the largest epoch that is not above the requested one, and its end offset.
 impl ReplicaApi for OffsetForLeaderEpochRequest {

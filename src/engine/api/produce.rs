@@ -9,23 +9,23 @@
 //! regardless of its timeout. A batch that follows a batch of the same producer that was just refused with a retriable
 //! error gets the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::io::{Ctx, Effect};
-use crate::engine::log::RecordError;
-use crate::engine::mutant::Mutant;
-use crate::engine::replica::append::{ClientAppendInfo, ProduceError, ProduceParams};
-use crate::engine::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor, set_error};
-use crate::engine::replica::verification::VerificationResults;
-use crate::engine::replica::{ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::engine::txn::verification::{DeferredRequest, TransactionalRequest};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::io::{Ctx, Effect};
+use crate::log::RecordError;
+use crate::mutant::Mutant;
+use crate::replica::append::{ClientAppendInfo, ProduceError, ProduceParams};
+use crate::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor, set_error};
+use crate::replica::verification::VerificationResults;
+use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::txn::verification::{DeferredRequest, TransactionalRequest};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 
 /// The first version with topic ids.
 const IDS_FROM: i16 = 13;
@@ -37,7 +37,7 @@ impl BrokerApi for ProduceRequest {
 }
 
 /// Writes records after coordinators have verified their transactions.
-pub(in crate::engine) fn write_verified(
+pub(crate) fn write_verified(
     broker: &mut Broker,
     cx: &mut Ctx,
     caller: &RequestContext,
@@ -50,7 +50,7 @@ pub(in crate::engine) fn write_verified(
 }
 
 /// Writes records, and responds when the requested acks are reached.
-pub(in crate::engine) fn append_records(
+pub(crate) fn append_records(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
     env: &ReplicaEnv,

@@ -7,21 +7,21 @@
 //! A leader that is to be removed first hands over the leadership, and the next leader handles the request. In Kafka it
 //! leads until the change is committed.
 
-use crate::engine::active_controller::{ReadyResponse, RequestOrigin};
-use crate::engine::api::AdminApi;
-use crate::engine::broker::Broker;
-use crate::engine::io::Ctx;
-use crate::engine::quorum::{Quorum, VoterChangeError};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId};
+use crate::active_controller::{ReadyResponse, RequestOrigin};
+use crate::api::AdminApi;
+use crate::broker::Broker;
+use crate::io::Ctx;
+use crate::quorum::{Quorum, VoterChangeError};
 use kafka_protocol::messages::{
     AddRaftVoterRequest, AddRaftVoterResponse, RemoveRaftVoterRequest, RemoveRaftVoterResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// A change of the voters.
-pub(in crate::engine) trait VotersApi: AdminApi {
+pub(crate) trait VotersApi: AdminApi {
     /// The cluster id in the request, if there is one.
     fn cluster_id(&self) -> Option<&str>;
     /// Starts the change, and returns the offset of its record.

@@ -1,14 +1,14 @@
 //! SaslHandshake (key 17, versions 0 and 1) and SaslAuthenticate (key 36, versions 0 to 2) without a login: on a
 //! listener without SASL, and from a client whose login does not expire. `access/login.rs` handles logins.
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::io::Ctx;
-use crate::protocol::error::ErrorCode;
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::io::Ctx;
 use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
 
 impl BrokerApi for SaslHandshakeRequest {
     fn handle(_broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, _request: Self) {

@@ -1,17 +1,17 @@
 //! ShareAcknowledge (key 79, versions 1 and 2, KIP-932): a member of a share group acknowledges its records. The
 //! response is sent when this is stored.
 
-use crate::engine::api::share_fetch::member_key;
-use crate::engine::api::{RequestContext, ShareApi};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::share::in_flight::AcknowledgementBatch;
-use crate::engine::share::leader::{SharePartitionManager, ShareRequest, ShareRequestKind};
-use crate::engine::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
+use crate::api::share_fetch::member_key;
+use crate::api::{RequestContext, ShareApi};
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::share::in_flight::AcknowledgementBatch;
+use crate::share::leader::{SharePartitionManager, ShareRequest, ShareRequestKind};
+use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::{ShareAcknowledgeRequest, ShareAcknowledgeResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 
 /// Responds when the acknowledgements are stored.
 impl ShareApi for ShareAcknowledgeRequest {

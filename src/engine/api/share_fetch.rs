@@ -1,21 +1,19 @@
 //! ShareFetch (key 78, versions 1 and 2, KIP-932): a member of a share group acknowledges its records, and gets new
 //! ones. From version 2 on it can limit the number of records exactly (KIP-1206), and renew its locks (KIP-1222).
 
-use crate::engine::api::{RequestContext, ShareApi};
-use crate::engine::controller::features::SHARE_VERSION;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::share::in_flight::AcknowledgementBatch;
-use crate::engine::share::leader::{
-    MemberKey, ShareFetchLimits, SharePartitionManager, ShareRequest, ShareRequestKind,
-};
-use crate::engine::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::newer_versions::{ACQUIRE_MODE, FETCH_IS_RENEW_ACK};
+use crate::api::{RequestContext, ShareApi};
+use crate::controller::features::SHARE_VERSION;
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::share::in_flight::AcknowledgementBatch;
+use crate::share::leader::{MemberKey, ShareFetchLimits, SharePartitionManager, ShareRequest, ShareRequestKind};
+use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH};
 use kafka_protocol::messages::share_fetch_request::FetchPartition;
 use kafka_protocol::messages::{GroupId, ShareFetchRequest, ShareFetchResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::newer_versions::{ACQUIRE_MODE, FETCH_IS_RENEW_ACK};
 use std::sync::Arc;
 
 /// Responds at once, or when there are records.

@@ -1,19 +1,19 @@
 //! ShareGroupDescribe (key 77, version 1, KIP-932): the committed state, epochs and members of a share group. Groups of
 //! other types are not found.
 
-use crate::engine::api::{GroupApi, RequestContext, visible};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::responses::text;
-use crate::engine::group::share::assignor;
-use crate::engine::group::share::image::ShareGroupImage;
-use crate::engine::group::share::record::ShareMember;
-use crate::engine::io::Ctx;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext, visible};
+use crate::controller::image::MetadataImage;
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::responses::text;
+use crate::group::share::assignor;
+use crate::group::share::image::ShareGroupImage;
+use crate::group::share::record::ShareMember;
+use crate::io::Ctx;
 use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

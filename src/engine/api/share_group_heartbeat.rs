@@ -1,18 +1,18 @@
 //! ShareGroupHeartbeat (key 76, version 1, KIP-932): a member of a share group joins, sends heartbeats, gets its
 //! partitions, and leaves. Clients choose their member ids.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::controller::features::SHARE_VERSION;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::consumer::heartbeat::LEAVE_EPOCH;
-use crate::engine::group::consumer::update::GroupError;
-use crate::engine::group::responses::client_host;
-use crate::engine::group::share::handlers::heartbeat_error_response;
-use crate::engine::group::share::update::ShareHeartbeat;
-use crate::engine::io::Ctx;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::controller::features::SHARE_VERSION;
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::consumer::heartbeat::LEAVE_EPOCH;
+use crate::group::consumer::update::GroupError;
+use crate::group::responses::client_host;
+use crate::group::share::handlers::heartbeat_error_response;
+use crate::group::share::update::ShareHeartbeat;
+use crate::io::Ctx;
 use kafka_protocol::messages::ShareGroupHeartbeatRequest;
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Passes a member's heartbeat to its group.

@@ -5,22 +5,22 @@
 //!
 //! Deviation from Kafka: the lag is returned only for partitions with a replica on this broker.
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::responses::text;
-use crate::engine::io::Ctx;
-use crate::engine::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::newer_versions::LAG;
-use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::responses::text;
+use crate::io::Ctx;
+use crate::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_share_group_offsets_response as altered;
 use kafka_protocol::messages::delete_share_group_offsets_response as deleted;
 use kafka_protocol::messages::describe_share_group_offsets_response as described;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::newer_versions::LAG;
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -108,7 +108,7 @@ fn resolve_partitions(
 }
 
 /// The response to DescribeShareGroupOffsets.
-pub(in crate::engine) fn describe_response(
+pub(crate) fn describe_response(
     broker: &Broker,
     version: i16,
     groups: &[GroupToDescribe],
@@ -203,7 +203,7 @@ impl BrokerApi for m::AlterShareGroupOffsetsRequest {
 }
 
 /// The response to AlterShareGroupOffsets, with the coordinators' results.
-pub(in crate::engine) fn alter_response(
+pub(crate) fn alter_response(
     mut response: m::AlterShareGroupOffsetsResponse,
     results: &[RequestAndResponse],
 ) -> m::AlterShareGroupOffsetsResponse {
@@ -252,7 +252,7 @@ impl BrokerApi for m::DeleteShareGroupOffsetsRequest {
 }
 
 /// The response to DeleteShareGroupOffsets, with the coordinators' results.
-pub(in crate::engine) fn delete_response(
+pub(crate) fn delete_response(
     mut response: m::DeleteShareGroupOffsetsResponse,
     results: &[RequestAndResponse],
 ) -> m::DeleteShareGroupOffsetsResponse {

@@ -2,22 +2,22 @@
 //! (84), WriteShareGroupState (85), DeleteShareGroupState (86) and ReadShareGroupStateSummary (87). The brokers of this
 //! program use messages of their own (`protocol/share_state.rs`); these are for other programs.
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::io::Ctx;
-use crate::engine::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::newer_versions::{READ_COMPLETE_COUNT, WRITE_COMPLETE_COUNT};
-use crate::protocol::share_state::{DeliveryState, ShareStateOp, ShareStateRequest, ShareStateResponse, StateBatch};
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::io::Ctx;
+use crate::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::newer_versions::{READ_COMPLETE_COUNT, WRITE_COMPLETE_COUNT};
+use kafkarium_protocol::share_state::{DeliveryState, ShareStateOp, ShareStateRequest, ShareStateResponse, StateBatch};
 use std::sync::Arc;
 
 /// A request to the coordinator of share partitions.
-pub(in crate::engine) trait ShareStateApi {
+pub(crate) trait ShareStateApi {
     const API: ApiKey;
 
     /// The requests for each partition.
@@ -103,7 +103,7 @@ macro_rules! results {
 }
 
 /// The response if the complete request is refused.
-pub(in crate::engine) fn error_response(api: ApiKey, requests: Vec<ShareStateRequest>, error: ErrorCode) -> Response {
+pub(crate) fn error_response(api: ApiKey, requests: Vec<ShareStateRequest>, error: ErrorCode) -> Response {
     let with_error = |request: ShareStateRequest| {
         let response = ShareStateResponse::from_error(request.api_name(), error);
         (request, response)
@@ -111,7 +111,7 @@ pub(in crate::engine) fn error_response(api: ApiKey, requests: Vec<ShareStateReq
     build_response(api, &requests.into_iter().map(with_error).collect::<Vec<RequestAndResponse>>())
 }
 
-pub(in crate::engine) fn build_response(api: ApiKey, responses: &[RequestAndResponse]) -> Response {
+pub(crate) fn build_response(api: ApiKey, responses: &[RequestAndResponse]) -> Response {
     match api {
         ApiKey::InitializeShareGroupState => {
             let results =

@@ -1,20 +1,20 @@
 //! StreamsGroupDescribe (key 89, version 0, KIP-1071): the committed state, epochs, topology and members of a Streams
 //! group, with their tasks.
 
-use crate::engine::api::{GroupApi, RequestContext, visible};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::responses::text;
-use crate::engine::group::streams::handlers::task_ids;
-use crate::engine::group::streams::image::StreamsGroupImage;
-use crate::engine::group::streams::record::{StreamsMember, TaskSet};
-use crate::engine::group::streams::topics::configure_topics;
-use crate::engine::io::Ctx;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::streams::{
+use crate::api::{GroupApi, RequestContext, visible};
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::responses::text;
+use crate::group::streams::handlers::task_ids;
+use crate::group::streams::image::StreamsGroupImage;
+use crate::group::streams::record::{StreamsMember, TaskSet};
+use crate::group::streams::topics::configure_topics;
+use crate::io::Ctx;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::streams::{
     Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint, KeyValue, TopicInfo,
 };
-use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,22 +2,22 @@
 //! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
 //! the member.
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::controller::features::STREAMS_VERSION;
-use crate::engine::group::consumer::update::GroupError;
-use crate::engine::group::responses::client_host;
-use crate::engine::group::streams::handlers::heartbeat_error_response;
-use crate::engine::group::streams::record::{TaskSet, Tasks};
-use crate::engine::group::streams::topics::check_topic_names;
-use crate::engine::group::streams::update::StreamsHeartbeat;
-use crate::engine::io::Ctx;
-use crate::protocol::codec::RequestHeader;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::streams::{TaskIds, Topology};
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, WireField};
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::controller::features::STREAMS_VERSION;
+use crate::group::consumer::update::GroupError;
+use crate::group::responses::client_host;
+use crate::group::streams::handlers::heartbeat_error_response;
+use crate::group::streams::record::{TaskSet, Tasks};
+use crate::group::streams::topics::check_topic_names;
+use crate::group::streams::update::StreamsHeartbeat;
+use crate::io::Ctx;
 use bytes::BytesMut;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::RequestHeader;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::streams::{TaskIds, Topology};
+use kafkarium_protocol::messages::{StreamsGroupHeartbeatRequest, WireField};
 use std::sync::Arc;
 
 /// The epoch of a static member that leaves temporarily.

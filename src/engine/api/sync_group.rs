@@ -1,17 +1,17 @@
 //! SyncGroup (key 14, versions 0 to 5): the group's leader sends the assignments, and every member gets its own when
 //! they are committed.
 
-use crate::engine::api::{GroupApi, RequestContext};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::group::consumer::handlers::sync_error_response;
-use crate::engine::group::member::WaitingRequest;
-use crate::engine::group::responses::sync_response;
-use crate::engine::group::session::SyncParams;
-use crate::engine::io::Ctx;
-use crate::protocol::error::ErrorCode;
+use crate::api::{GroupApi, RequestContext};
+use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
+use crate::group::consumer::handlers::sync_error_response;
+use crate::group::member::WaitingRequest;
+use crate::group::responses::sync_response;
+use crate::group::session::SyncParams;
+use crate::io::Ctx;
 use bytes::Bytes;
 use kafka_protocol::messages::SyncGroupRequest;
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// The first version in which a member has to send the group's protocol (KIP-559).

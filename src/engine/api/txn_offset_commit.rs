@@ -1,25 +1,25 @@
 //! TxnOffsetCommit (key 28, versions 0 to 5): offsets of a group that become valid when the transaction commits. From
 //! version 5 on this request also adds the group's partition to the transaction (KIP-890).
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::offsets::{Committer, validate_commit};
-use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::{self, GroupFollowUp, GroupOutcome};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::replica::verification::{VerificationGuard, VerificationResults, is_enabled};
-use crate::engine::txn::verification::{DeferredRequest, TransactionalRequest, VerificationRequest};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::coordinator::CoordinatorContext;
+use crate::group::offsets::{Committer, validate_commit};
+use crate::group::record::{CommittedOffset, GroupRecord};
+use crate::group::shard::GroupShard;
+use crate::group::{self, GroupFollowUp, GroupOutcome};
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::replica::verification::{VerificationGuard, VerificationResults, is_enabled};
+use crate::txn::verification::{DeferredRequest, TransactionalRequest, VerificationRequest};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 use kafka_protocol::messages::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::sync::Arc;
 
 /// The first version that adds the group's partition to the transaction.
@@ -45,7 +45,7 @@ impl BrokerApi for TxnOffsetCommitRequest {
 }
 
 /// The request that the transaction's coordinator has to answer first, if any.
-pub(in crate::engine) fn verification_request(
+pub(crate) fn verification_request(
     broker: &mut Broker,
     cx: &mut Ctx,
     version: i16,
@@ -60,7 +60,7 @@ pub(in crate::engine) fn verification_request(
 }
 
 /// Commits after the response of the transaction's coordinator.
-pub(in crate::engine) fn commit_verified(
+pub(crate) fn commit_verified(
     broker: &mut Broker,
     cx: &mut Ctx,
     caller: &RequestContext,

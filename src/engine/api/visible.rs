@@ -3,12 +3,12 @@
 //!
 //! Without an authorizer every client has all rights.
 
-use crate::engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
-use crate::engine::controller::record::PartitionState;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
+use crate::controller::image::{BrokerImage, MetadataImage, TopicImage};
+use crate::controller::record::PartitionState;
 use kafka_protocol::messages::BrokerId as WireBrokerId;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
 
 /// The value if the operations were not requested.
 pub const OPERATIONS_OMITTED: i32 = i32::MIN;

@@ -1,14 +1,14 @@
 //! WriteTxnMarkers (key 27, versions 1 and 2): the brokers of this program use a message of their own; this API is for
 //! administrators who end a hanging transaction that no coordinator knows (KIP-664).
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::io::Ctx;
-use crate::engine::txn::markers::MarkerRequester;
-use crate::protocol::newer_versions::MARKER_VERSION;
-use crate::protocol::peer::TxnMarker;
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::io::Ctx;
+use crate::txn::markers::MarkerRequester;
 use kafka_protocol::messages::WriteTxnMarkersRequest;
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use kafkarium_protocol::newer_versions::MARKER_VERSION;
+use kafkarium_protocol::peer::TxnMarker;
 use std::sync::Arc;
 
 impl BrokerApi for WriteTxnMarkersRequest {

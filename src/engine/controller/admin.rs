@@ -1,21 +1,21 @@
 //! The requests of clients that the active controller decides, and for each API the response in which every part has
 //! the same error (Kafka's `getErrorResponse`), for requests that found no controller in time.
 
-use crate::engine::access::login::ANONYMOUS;
-use crate::engine::api::{AdminApi, ControllerApi};
-use crate::engine::controller::brokers::{self, BrokerSessions};
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::{alter_configs, elections, features, reassign, topics};
-use crate::engine::prng::Prng;
-use crate::engine::quota::mutations::MutationPermits;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::ForwardRequest;
+use crate::access::login::ANONYMOUS;
+use crate::api::{AdminApi, ControllerApi};
+use crate::controller::brokers::{self, BrokerSessions};
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::{alter_configs, elections, features, reassign, topics};
+use crate::prng::Prng;
+use crate::quota::mutations::MutationPermits;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::ForwardRequest;
 
 /// What the controller uses to decide a client's request.
-pub(in crate::engine) struct AdminContext<'a, 'i> {
+pub(crate) struct AdminContext<'a, 'i> {
     /// The decision in progress.
     pub(super) draft: &'a mut DecisionBuilder<'i>,
     /// Which brokers are alive.
@@ -33,7 +33,7 @@ pub(in crate::engine) struct AdminContext<'a, 'i> {
 
 /// The sender of a request, and the version.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct Requester<'a> {
+pub(crate) struct Requester<'a> {
     /// The version of request and response.
     pub version: i16,
     pub principal: &'a str,
@@ -230,8 +230,8 @@ impl ControllerApi for m::UpdateFeaturesRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::api::ApiKey;
-    use crate::protocol::codec::{AdminRequest, RequestHeader, decode_response, encode_response};
+    use kafkarium_protocol::api::ApiKey;
+    use kafkarium_protocol::codec::{AdminRequest, RequestHeader, decode_response, encode_response};
 
     /// One request of each API with something to refuse, and the first version that can express it.
     fn requests() -> Vec<(ApiKey, i16, AdminRequest)> {

@@ -1,7 +1,7 @@
 //! The requests that brokers send to the controller for themselves.
 
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::{
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, AlterPartitionRequest, AlterPartitionResponse,
     BrokerHeartbeatRequest, BrokerHeartbeatResponse, PeerRequest, PeerResponse, RegisterBrokerRequest,
     RegisterBrokerResponse,

@@ -3,19 +3,19 @@
 //!
 //! Invariant: a secret has no value in any response (`ConfigHelper.createBrokerConfigEntry`).
 
-use crate::engine::api::describe_log_dirs::log_dir_path;
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
-use crate::engine::controller::config_table::{
+use crate::api::describe_log_dirs::log_dir_path;
+use crate::config::ClusterConfig;
+use crate::controller::config_ignored::IGNORED_CONFIGS;
+use crate::controller::config_table::{
     self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, ConfigDef, ConfigScope, ConfigType, GROUP_CONFIGS, TOPIC_CONFIGS,
     UpdateMode,
 };
-use crate::engine::controller::configs::{ConfigSource, ConfigValue, resolve_layers};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::ConfigResource;
-use crate::engine::controller::secrets;
-use crate::engine::telemetry::subscriptions;
-use crate::protocol::ids::{BrokerId, LogDir};
+use crate::controller::configs::{ConfigSource, ConfigValue, resolve_layers};
+use crate::controller::image::MetadataImage;
+use crate::controller::record::ConfigResource;
+use crate::controller::secrets;
+use crate::telemetry::subscriptions;
+use kafkarium_protocol::ids::{BrokerId, LogDir};
 use std::collections::BTreeMap;
 
 /// One configuration in a response.

@@ -221,7 +221,7 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::config_table::{BROKER_CONFIGS, find};
+    use crate::controller::config_table::{BROKER_CONFIGS, find};
 
     #[test]
     fn each_is_sorted_and_in_one_table_only() {

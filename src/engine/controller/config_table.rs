@@ -107,7 +107,7 @@ pub struct ConfigDef {
     pub doc: &'static str,
 }
 
-use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
+use crate::controller::config_ignored::IGNORED_CONFIGS;
 use ConfigType::{Boolean, Double, Int, List, Long, Password, Short};
 use ConfigValidator::{Any, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas};
 use UpdateMode::{ClusterWide, PerBroker, ReadOnly};
@@ -216,7 +216,7 @@ const ASSIGNORS: &[&str] = &["uniform", "range"];
 pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 /// The class that lets consumers read from the replica in their rack.
 pub const RACK_SELECTOR: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-const MIGRATIONS: &[&str] = &crate::engine::config::MigrationPolicy::NAMES;
+const MIGRATIONS: &[&str] = &crate::config::MigrationPolicy::NAMES;
 
 /// The configurations of topics, by name.
 #[rustfmt::skip]

@@ -1,13 +1,13 @@
 //! The values that a configuration may have: by type, range and words, as in [`super::config_table`]. Conditions between
 //! configurations are checked in [`super::configs`].
 
-use crate::engine::access::acl::AccessConfig;
-use crate::engine::access::principal_mapping;
-use crate::engine::controller::config_table::ConfigValidator::{
+use crate::access::acl::AccessConfig;
+use crate::access::principal_mapping;
+use crate::controller::config_table::ConfigValidator::{
     self, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas,
 };
-use crate::engine::controller::config_table::{ConfigDef, ConfigType, split_list};
-use crate::engine::share::settings::ShareOffsetReset;
+use crate::controller::config_table::{ConfigDef, ConfigType, split_list};
+use crate::share::settings::ShareOffsetReset;
 
 /// Longer values cannot be encoded (`ConfigurationControlManager`: `Short.MAX_VALUE`).
 const MAX_VALUE_BYTES: usize = 32_767;
@@ -110,7 +110,7 @@ fn is_replica_list(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::engine::controller::config_table::{ConfigScope, find};
+    use crate::controller::config_table::{ConfigScope, find};
 
     #[test]
     fn values_are_checked_by_type_and_range() {

@@ -6,12 +6,12 @@
 //!
 //! Not here: which changes are allowed ([`super::alter_configs`]), and responses ([`super::describe`]).
 
-use crate::engine::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
-use crate::engine::controller::config_table::{self, ConfigDef, ConfigScope, ConfigSynonym};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::ConfigResource;
-use crate::engine::controller::static_config;
-use crate::protocol::ids::BrokerId;
+use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
+use crate::controller::config_table::{self, ConfigDef, ConfigScope, ConfigSynonym};
+use crate::controller::image::MetadataImage;
+use crate::controller::record::ConfigResource;
+use crate::controller::static_config;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// The dynamic configurations: [`MetadataImage::configs`], or its next state.
@@ -393,7 +393,7 @@ pub(super) fn is_true(value: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::config::Timing;
+    use crate::config::Timing;
 
     fn set(image: &mut MetadataImage, resource: ConfigResource, name: &str, value: &str) {
         image.configs.entry(resource).or_default().insert(name.to_owned(), value.to_owned());

@@ -4,15 +4,15 @@
 //!
 //! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would be too slow.
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::configs;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::leaders::PartitionSweep;
-use crate::engine::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, TopicRules};
-use crate::engine::controller::record::{MetadataRecord, PartitionState};
-use crate::engine::controller::{ControllerDecision, ControllerReply, features};
-use crate::engine::observe::{ElectionReason, EventKind};
-use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
+use crate::config::ClusterConfig;
+use crate::controller::configs;
+use crate::controller::image::MetadataImage;
+use crate::controller::leaders::PartitionSweep;
+use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, TopicRules};
+use crate::controller::record::{MetadataRecord, PartitionState};
+use crate::controller::{ControllerDecision, ControllerReply, features};
+use crate::observe::{ElectionReason, EventKind};
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, VecDeque};
 
 /// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active

@@ -1,22 +1,22 @@
 //! A controller for tests: its records are applied at once, as if a quorum of one broker had committed them.
 
-use crate::engine::api::ControllerApi;
-use crate::engine::config::{ClusterConfig, Timing};
-use crate::engine::controller::admin::Requester;
-use crate::engine::controller::damaged::OrphanLog;
-use crate::engine::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
-use crate::engine::controller::record::{MetadataRecord, PartitionState, decode, encode};
-use crate::engine::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
-use crate::engine::prng::Prng;
-use crate::engine::time::Instant;
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use crate::protocol::peer::*;
+use crate::api::ControllerApi;
+use crate::config::{ClusterConfig, Timing};
+use crate::controller::admin::Requester;
+use crate::controller::damaged::OrphanLog;
+use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
+use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
+use crate::controller::{BrokerRequest, Controller, ControllerDecision, ControllerEnv, ControllerReply};
+use crate::prng::Prng;
+use crate::time::Instant;
 use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_protocol::peer::*;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 

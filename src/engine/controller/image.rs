@@ -8,11 +8,11 @@
 //! It does not validate: the controller that wrote a record has decided that the change is allowed. A record that
 //! cannot be applied is a broken invariant, and panics.
 
-use crate::engine::access::image::AccessImage;
-use crate::engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use crate::engine::quota::image::QuotaImage;
-use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId, TopicId};
+use crate::access::image::AccessImage;
+use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
+use crate::quota::image::QuotaImage;
 use bytes::Bytes;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub struct MetadataImage {
     /// Topic ids by name.
     pub topic_ids: BTreeMap<String, TopicId>,
     /// Configurations that were set.
-    #[serde(with = "crate::engine::controller::image::pairs")]
+    #[serde(with = "crate::controller::image::pairs")]
     pub configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
     /// Feature levels.
     pub features: BTreeMap<String, i16>,

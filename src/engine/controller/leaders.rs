@@ -11,11 +11,11 @@
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::partition_change::{ElectionKind, TopicRules};
-use crate::engine::controller::record::{MetadataRecord, PartitionState};
-use crate::engine::mutant::Mutant;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::partition_change::{ElectionKind, TopicRules};
+use crate::controller::record::{MetadataRecord, PartitionState};
+use crate::mutant::Mutant;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 /// The event that requires a change of many partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]

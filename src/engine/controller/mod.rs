@@ -7,9 +7,9 @@
 //! The controller does not append, send or wait: the broker does, and drops the controller when it no longer leads the quorum. Decisions about
 //! thousands of partitions are split into portions, one per step (`leaders.rs`).
 
-pub(in crate::engine) mod access;
-pub(in crate::engine) mod admin;
-pub(in crate::engine) mod broker_request;
+pub(crate) mod access;
+pub(crate) mod admin;
+pub(crate) mod broker_request;
 pub mod brokers;
 pub mod config_entries;
 pub mod config_ignored;
@@ -27,7 +27,7 @@ pub mod static_config;
 pub mod topics;
 
 mod alter_configs;
-pub(in crate::engine) mod damaged;
+pub(crate) mod damaged;
 mod decision_builder;
 mod isr;
 mod leaders;
@@ -41,23 +41,23 @@ mod harness;
 #[cfg(test)]
 mod model_tests;
 
-use crate::engine::api::ControllerApi;
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::admin::{AdminContext, Requester};
-pub(in crate::engine) use crate::engine::controller::broker_request::BrokerRequest;
-use crate::engine::controller::brokers::BrokerSessions;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-use crate::engine::controller::leaders::{PartitionSweep, SweepCause};
-use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::engine::io::Wake;
-use crate::engine::observe::EventKind;
-use crate::engine::prng::Prng;
-use crate::engine::quota::mutations::MutationQuotas;
-use crate::engine::time::Instant;
-use crate::protocol::codec::Response;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::PeerResponse;
+use crate::api::ControllerApi;
+use crate::config::ClusterConfig;
+use crate::controller::admin::{AdminContext, Requester};
+pub(crate) use crate::controller::broker_request::BrokerRequest;
+use crate::controller::brokers::BrokerSessions;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::image::{MetadataDelta, MetadataImage};
+use crate::controller::leaders::{PartitionSweep, SweepCause};
+use crate::controller::record::{ConfigResource, MetadataRecord};
+use crate::io::Wake;
+use crate::observe::EventKind;
+use crate::prng::Prng;
+use crate::quota::mutations::MutationQuotas;
+use crate::time::Instant;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::PeerResponse;
 use std::collections::VecDeque;
 
 /// What the controller can use when it decides.
@@ -169,7 +169,7 @@ impl Controller {
     }
 
     /// Decides a broker's request.
-    pub(in crate::engine) fn handle_broker_request(
+    pub(crate) fn handle_broker_request(
         &mut self,
         env: &mut ControllerEnv,
         request: &BrokerRequest,
@@ -197,7 +197,7 @@ impl Controller {
     }
 
     /// Recreates the topics of logs that the metadata has lost.
-    pub(in crate::engine) fn restore_topics(
+    pub(crate) fn restore_topics(
         &mut self,
         env: &mut ControllerEnv,
         broker: BrokerId,
@@ -210,7 +210,7 @@ impl Controller {
     }
 
     /// Decides a client's admin request.
-    pub(in crate::engine) fn handle_admin_request(
+    pub(crate) fn handle_admin_request(
         &mut self,
         env: &mut ControllerEnv,
         requester: Requester,

@@ -1,15 +1,12 @@
 //! Tests random histories of a cluster after every single record: LeaderInIsr, ValidIsrAndElr, no fenced broker in an
 //! ISR, rising epochs, and a replay with the same image.
 
-use crate::engine::api::ControllerApi;
-use crate::engine::controller::configs;
-use crate::engine::controller::harness::{ControllerHarness, directory};
-use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-use crate::engine::controller::record::{MetadataRecord, PartitionState};
-use crate::engine::testing::proptest_cases;
-use crate::protocol::api::ApiKey;
-use crate::protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use crate::protocol::peer::AlterPartitionItem;
+use crate::api::ControllerApi;
+use crate::controller::configs;
+use crate::controller::harness::{ControllerHarness, directory};
+use crate::controller::image::{MetadataDelta, MetadataImage};
+use crate::controller::record::{MetadataRecord, PartitionState};
+use crate::testing::proptest_cases;
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -19,6 +16,9 @@ use kafka_protocol::messages::{
     DeleteTopicsRequest, ElectLeadersRequest, IncrementalAlterConfigsRequest, TopicName, UnregisterBrokerRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_protocol::peer::AlterPartitionItem;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use uuid::Uuid;

@@ -8,11 +8,11 @@
 //! It does not decide what to change, and has no access to brokers and topics: the caller passes a predicate for
 //! possible leaders.
 
-use crate::engine::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
-use crate::engine::controller::record::{DamagedReplica, PartitionState};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::ElectionReason;
-use crate::protocol::ids::BrokerId;
+use crate::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
+use crate::controller::record::{DamagedReplica, PartitionState};
+use crate::mutant::Mutant;
+use crate::observe::ElectionReason;
+use kafkarium_protocol::ids::BrokerId;
 
 /// How a leader may be chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

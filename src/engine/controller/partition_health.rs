@@ -4,10 +4,10 @@
 //! Invariant: the condition depends only on the controller's decision and on which brokers answer.
 //!
 //! Not here: which brokers answer (the observer knows), the lag of groups
-//! ([`lag`](crate::engine::group::offsets::lag)), and applications (`common/picture/pipelines`).
+//! ([`lag`](crate::group::offsets::lag)), and applications (`observer/pipelines`).
 
-use crate::engine::controller::record::PartitionState;
-use crate::protocol::ids::BrokerId;
+use crate::controller::record::PartitionState;
+use kafkarium_protocol::ids::BrokerId;
 
 impl PartitionState {
     /// The leader, if it answers. A dead or suspended leader does not count, although the controller may not have noticed it yet. A partition without a leader

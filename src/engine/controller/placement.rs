@@ -7,9 +7,9 @@
 //!
 //! Brokers that are shutting down get no replicas. Load and disk usage are not considered, as in Kafka.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::prng::Prng;
-use crate::protocol::ids::BrokerId;
+use crate::controller::image::MetadataImage;
+use crate::prng::Prng;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// The brokers of a rack.
@@ -128,7 +128,7 @@ impl<'r> ReplicaPlacer<'r> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::harness::broker_image;
+    use crate::controller::harness::broker_image;
     use std::collections::BTreeSet;
 
     fn image(brokers: &[(i32, Option<&str>, bool)]) -> MetadataImage {

@@ -1,11 +1,11 @@
 //! Assigns blocks of producer ids (KIP-730), each only once, so that producer ids are unique.
 
-use crate::engine::controller::brokers::check_broker_epoch;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::mutant::Mutant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
+use crate::controller::brokers::check_broker_epoch;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::MetadataRecord;
+use crate::mutant::Mutant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::{AllocateProducerIdsRequest, AllocateProducerIdsResponse};
 
 /// How many ids a block holds (`ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE`).
 const BLOCK_SIZE: i32 = 1_000;

@@ -4,18 +4,18 @@
 //!
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
-use crate::engine::api::{AdminApi, ControllerApi};
-use crate::engine::controller::admin::AdminContext;
-use crate::engine::controller::alter_configs::ApiError;
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::quota::image::{QuotaEntity, QuotaImage, QuotaKey, QuotaLimit};
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::api::{AdminApi, ControllerApi};
+use crate::controller::admin::AdminContext;
+use crate::controller::alter_configs::ApiError;
+use crate::controller::record::MetadataRecord;
+use crate::quota::image::{QuotaEntity, QuotaImage, QuotaKey, QuotaLimit};
 use core::net::IpAddr;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData as AskedPart, EntryData as Asked, OpData};
 use kafka_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl AdminApi for AlterClientQuotasRequest {
@@ -135,9 +135,9 @@ fn parse_limit(key: QuotaKey, value: f64) -> Result<QuotaLimit, ApiError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::harness::ControllerHarness;
-    use crate::engine::controller::image::MetadataImage;
-    use crate::protocol::api::ApiKey;
+    use crate::controller::harness::ControllerHarness;
+    use crate::controller::image::MetadataImage;
+    use kafkarium_protocol::api::ApiKey;
 
     fn text(text: &str) -> StrBytes {
         StrBytes::from_string(text.to_owned())

@@ -2,13 +2,13 @@
 //! applies them (Kafka's `metadata/src/main/resources/common/metadata`). They are JSON values in ordinary record
 //! batches, so that people can read the log. A new field needs a default.
 
-use crate::engine::access::acl::Acl;
-use crate::engine::access::delegation::DelegationToken;
-use crate::engine::access::scram::ScramCredential;
-use crate::engine::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
-use crate::protocol::ids::{BrokerId, DirectoryId, TopicId};
-use crate::protocol::sasl::SaslMechanism;
+use crate::access::acl::Acl;
+use crate::access::delegation::DelegationToken;
+use crate::access::scram::ScramCredential;
+use crate::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
 use bytes::Bytes;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, TopicId};
+use kafkarium_protocol::sasl::SaslMechanism;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -23,7 +23,7 @@ pub enum MetadataRecord {
     /// The voters of the quorum from here on (KIP-853).
     Voters {
         // An internally tagged enum cannot read numbers that JSON made strings of, as the keys of a map.
-        #[serde(with = "crate::engine::controller::image::pairs")]
+        #[serde(with = "crate::controller::image::pairs")]
         voters: BTreeMap<BrokerId, DirectoryId>,
     },
     /// The level of a feature (`metadata.version`, …).
@@ -224,8 +224,8 @@ impl PartitionState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::access::acl::{Operation, PatternType, Permission, ResourceType};
-    use crate::protocol::sasl::ScramHash;
+    use crate::access::acl::{Operation, PatternType, Permission, ResourceType};
+    use kafkarium_protocol::sasl::ScramHash;
     use uuid::Uuid;
 
     fn acl() -> Acl {

@@ -6,12 +6,12 @@
 //! Invariant: only the broker that received a secret from a client has it. Brokers do not need these values, so they
 //! forward, store and report only that there is one. Passwords of users are no configurations (`access/scram.rs`).
 
-use crate::engine::controller::config_table::{self, ConfigScope, ConfigType};
-use crate::protocol::codec::{AdminRequest, Request, Response};
-use crate::protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
+use crate::controller::config_table::{self, ConfigScope, ConfigType};
 use bytes::Bytes;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{AdminRequest, Request, Response};
+use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
 
 /// Replaces a secret, as in Kafka's own logs (`Password.HIDDEN`).
 pub const HIDDEN: &str = "[hidden]";
@@ -162,8 +162,8 @@ mod tests {
         let alter = AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
         let auth = kafka_protocol::messages::SaslAuthenticateRequest::default();
         let auth = auth.with_auth_bytes(Bytes::from_static(b"\0app\0hunter2"));
-        let header = crate::protocol::codec::RequestHeader {
-            api: crate::protocol::api::ApiKey::AlterUserScramCredentials,
+        let header = kafkarium_protocol::codec::RequestHeader {
+            api: kafkarium_protocol::api::ApiKey::AlterUserScramCredentials,
             version: 0,
             correlation_id: 1,
             client_id: None,
@@ -176,7 +176,7 @@ mod tests {
         let created = Response::CreateDelegationToken(created);
         let renew = kafka_protocol::messages::RenewDelegationTokenRequest::default().with_hmac(hmac);
         let passed_on = PeerResponse::Forward(ForwardResponse {
-            error: crate::protocol::error::ErrorCode::None,
+            error: kafkarium_protocol::error::ErrorCode::None,
             response: Some(created.clone()),
         });
         let text = [

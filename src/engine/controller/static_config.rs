@@ -5,15 +5,15 @@
 //!
 //! Not here: values of a single broker (its id, address, rack), which the cluster assigns.
 
-use crate::engine::access::acl::AccessConfig;
-use crate::engine::access::delegation::TokenSecretKey;
-use crate::engine::config::{ClusterConfig, MigrationPolicy};
-use crate::engine::controller::config_ignored::IGNORED_CONFIGS;
-use crate::engine::controller::config_table::{
+use crate::access::acl::AccessConfig;
+use crate::access::delegation::TokenSecretKey;
+use crate::config::{ClusterConfig, MigrationPolicy};
+use crate::controller::config_ignored::IGNORED_CONFIGS;
+use crate::controller::config_table::{
     self, AUTHORIZER, BROKER_CONFIGS, ConfigDef, ConfigScope, ConfigType, RACK_SELECTOR,
 };
-use crate::engine::controller::secrets::HIDDEN;
-use crate::engine::group::consumer::assignor::Assignor;
+use crate::controller::secrets::HIDDEN;
+use crate::group::consumer::assignor::Assignor;
 
 /// Why a setting was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -353,7 +353,7 @@ fn edit_distance(a: &str, b: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::config::Timing;
+    use crate::config::Timing;
 
     fn kafka_config() -> ClusterConfig {
         ClusterConfig::preset(Timing::Kafka, "test", 1)

@@ -1,24 +1,24 @@
 //! Calls the coordinators in each step of a broker.
 
-use crate::engine::broker::Broker;
-use crate::engine::group::GroupCoordinators;
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::producer_ids::ProducerIdManager;
-use crate::engine::replica::{ReplicaEnv, ReplicaManager};
-use crate::engine::txn::TransactionCoordinators;
+use crate::broker::Broker;
+use crate::group::GroupCoordinators;
+use crate::io::{Ctx, Wake};
+use crate::producer_ids::ProducerIdManager;
+use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::txn::TransactionCoordinators;
 
 /// What a coordinator can use in one step.
 pub struct CoordinatorContext<'a> {
-    pub(in crate::engine) replicas: &'a mut ReplicaManager,
+    pub(crate) replicas: &'a mut ReplicaManager,
     /// The broker's metadata and configuration.
-    pub(in crate::engine) env: &'a ReplicaEnv<'a>,
+    pub(crate) env: &'a ReplicaEnv<'a>,
     /// The source of producer ids.
-    pub(in crate::engine) producer_ids: &'a mut ProducerIdManager,
+    pub(crate) producer_ids: &'a mut ProducerIdManager,
 }
 
 impl Broker {
     /// Calls the group coordinators.
-    pub(in crate::engine) fn with_groups<R>(
+    pub(crate) fn with_groups<R>(
         &mut self,
         cx: &mut Ctx,
         action: impl FnOnce(&mut GroupCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -31,7 +31,7 @@ impl Broker {
     }
 
     /// Calls the transaction coordinators.
-    pub(in crate::engine) fn with_txns<R>(
+    pub(crate) fn with_txns<R>(
         &mut self,
         cx: &mut Ctx,
         action: impl FnOnce(&mut TransactionCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -43,7 +43,7 @@ impl Broker {
     }
 
     /// Calls coordinators. Their records go to the followers at the end.
-    pub(in crate::engine) fn with_coordinator_context<R>(
+    pub(crate) fn with_coordinator_context<R>(
         &mut self,
         cx: &mut Ctx,
         action: impl FnOnce(&mut Ctx, &mut CoordinatorContext) -> R,
@@ -59,14 +59,14 @@ impl Broker {
     }
 
     /// The next timer of a coordinator or of a leader of share partitions.
-    pub(in crate::engine) fn next_coordinator_wake(&self) -> Option<Wake> {
+    pub(crate) fn next_coordinator_wake(&self) -> Option<Wake> {
         let shares = Wake::earlier(self.share_states.next_wake(), self.share_calls.next_wake());
         let coordinators = Wake::earlier(self.groups.next_wake(), self.txns.next_wake());
         Wake::earlier(coordinators, Wake::earlier(shares, self.shares.next_wake()))
     }
 
     /// Handles expired timers.
-    pub(in crate::engine) fn wake_coordinators(&mut self, cx: &mut Ctx) {
+    pub(crate) fn wake_coordinators(&mut self, cx: &mut Ctx) {
         let now = cx.now;
         let is_due = |wake: Option<Wake>| wake.is_some_and(|wake| wake.at <= now);
         let (groups_due, txns_due) = (is_due(self.groups.next_wake()), is_due(self.txns.next_wake()));
@@ -84,7 +84,7 @@ impl Broker {
 
     /// Ends each step of a broker: notifies coordinators of changes in their replicas, and sends their requests, until
     /// nothing is left.
-    pub(in crate::engine) fn flush_coordinators(&mut self, cx: &mut Ctx) {
+    pub(crate) fn flush_coordinators(&mut self, cx: &mut Ctx) {
         loop {
             let changed = self.replicas.take_coordinator_changes();
             if !changed.is_empty() {

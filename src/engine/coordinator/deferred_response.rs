@@ -1,13 +1,13 @@
 //! Responses that wait for a coordinator's records to be committed, and their errors.
 
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::StreamsGroupHeartbeatResponse;
 use kafka_protocol::messages::{
     AddOffsetsToTxnResponse, ConsumerGroupHeartbeatResponse, EndTxnResponse, InitProducerIdResponse, JoinGroupResponse,
     LeaveGroupResponse, OffsetCommitResponse, OffsetDeleteResponse, ShareGroupHeartbeatResponse, SyncGroupResponse,
     TxnOffsetCommitResponse,
 };
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::StreamsGroupHeartbeatResponse;
 
 /// A successful response that can become an error response.
 pub trait SetError {

@@ -1,7 +1,7 @@
 //! Reads and writes the fields of coordinators' records, like Kafka's generated classes.
 
-pub use crate::protocol::messages::put_varint;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+pub use kafkarium_protocol::messages::put_varint;
 use std::sync::Arc;
 
 /// A record that does not match its type and version.

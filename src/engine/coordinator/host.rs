@@ -1,12 +1,12 @@
 //! The coordinators of one kind on a broker: one for each partition of their topic that the broker leads.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::{
+use crate::controller::image::MetadataImage;
+use crate::coordinator::{
     Coordinator, CoordinatorContext, CoordinatorPartition, TimerQueue, coordinator_of, partition, partition_of,
 };
-use crate::engine::io::{Ctx, Wake};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::io::{Ctx, Wake};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub struct Coordinators<C: Coordinator> {
     shards: BTreeMap<i32, C>,
     timers: TimerQueue<i32>,
-    pub(in crate::engine) shared: C::Shared,
+    pub(crate) shared: C::Shared,
 }
 
 impl<C: Coordinator> Default for Coordinators<C> {
@@ -39,14 +39,14 @@ impl<C: Coordinator> Coordinators<C> {
     ///
     /// # Errors
     /// `NOT_COORDINATOR`, or `COORDINATOR_LOAD_IN_PROGRESS`.
-    pub(in crate::engine) fn shard(&mut self, context: &CoordinatorContext, key: &str) -> Result<&mut C, ErrorCode> {
+    pub(crate) fn shard(&mut self, context: &CoordinatorContext, key: &str) -> Result<&mut C, ErrorCode> {
         let id = Self::partition_of(context.env.image, key).ok_or(ErrorCode::NotCoordinator)?;
         let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotCoordinator)?;
         if shard.partition().is_loaded() { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
     }
 
     /// The coordinator of a partition, if it is on this broker, loaded or not.
-    pub(in crate::engine) fn shard_for_partition(&mut self, id: PartitionId) -> Option<&mut C> {
+    pub(crate) fn shard_for_partition(&mut self, id: PartitionId) -> Option<&mut C> {
         self.shards.get_mut(&id.partition).filter(|shard| shard.partition().id() == id)
     }
 
@@ -66,7 +66,7 @@ impl<C: Coordinator> Coordinators<C> {
     ///
     /// # Errors
     /// As [`Coordinators::shard`].
-    pub(in crate::engine) fn with_shard<R>(
+    pub(crate) fn with_shard<R>(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -81,7 +81,7 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// Calls the coordinator of a partition, if it is on this broker, then flushes it.
-    pub(in crate::engine) fn with_partition(
+    pub(crate) fn with_partition(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -95,7 +95,7 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// Calls each loaded coordinator, then flushes it.
-    pub(in crate::engine) fn for_each_shard(
+    pub(crate) fn for_each_shard(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -110,7 +110,7 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// Loads, unloads or notifies coordinators after changes of leadership or high watermarks.
-    pub(in crate::engine) fn on_partitions_changed(
+    pub(crate) fn on_partitions_changed(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -142,7 +142,7 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// Handles expired timers.
-    pub(in crate::engine) fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    pub(crate) fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(number) = self.timers.first_due(cx.now) {
             self.timers.set(&number, None);
             let Some(shard) = self.shards.get_mut(&number) else { continue };
@@ -157,7 +157,7 @@ impl<C: Coordinator> Coordinators<C> {
     }
 
     /// After each call of a coordinator: passes on its results and requests, and sets its timer.
-    pub(in crate::engine) fn flush_shard(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: i32) {
+    pub(crate) fn flush_shard(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, number: i32) {
         let Some(shard) = self.shards.get_mut(&number) else { return };
         shard.flush(cx, context, &mut self.shared);
         let due = partition::next_due(shard);

@@ -5,15 +5,15 @@
 //!
 //! The meaning of the records is unknown here. Appends are in `replica/append.rs`.
 
-use crate::engine::io::Ctx;
-use crate::engine::replica::ReplicaManager;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::io::Ctx;
+use crate::replica::ReplicaManager;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 /// What a coordinator needs to know of a partition that this broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) struct LeaderLogInfo {
+pub(crate) struct LeaderLogInfo {
     pub leader_epoch: i32,
     /// The log start offset.
     pub log_start: i64,
@@ -27,7 +27,7 @@ pub(in crate::engine) struct LeaderLogInfo {
 
 impl ReplicaManager {
     /// A partition, if this broker leads it.
-    pub(in crate::engine) fn leader_log_info(&self, id: PartitionId) -> Option<LeaderLogInfo> {
+    pub(crate) fn leader_log_info(&self, id: PartitionId) -> Option<LeaderLogInfo> {
         let replica = self.leader_replica(id)?;
         Some(LeaderLogInfo {
             leader_epoch: replica.leader_epoch,
@@ -42,7 +42,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// `NOT_LEADER_OR_FOLLOWER`, or `KAFKA_STORAGE_ERROR` if the read fails.
-    pub(in crate::engine) fn read_as_coordinator(
+    pub(crate) fn read_as_coordinator(
         &self,
         cx: &mut Ctx,
         id: PartitionId,

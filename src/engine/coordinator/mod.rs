@@ -18,12 +18,12 @@ pub use host::Coordinators;
 pub use partition::CoordinatorPartition;
 pub use timers::TimerQueue;
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::Ctx;
-use crate::engine::time::Instant;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::controller::image::MetadataImage;
+use crate::io::Ctx;
+use crate::time::Instant;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::fmt::Debug;
 
 /// The rules of one kind of coordinator, and its state for one partition.

@@ -4,13 +4,13 @@
 //! committed, after a timeout, or when this broker is no longer the leader. After a timeout it can still be committed
 //! later.
 
-use crate::engine::coordinator::{Coordinator, CoordinatorContext};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::time::Instant;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::coordinator::{Coordinator, CoordinatorContext};
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::time::Instant;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::VecDeque;
 
 /// How much a loading coordinator reads in one step, in bytes, so that the broker can do other work too.
@@ -83,7 +83,7 @@ impl<A> CoordinatorPartition<A> {
     /// Appends all records or none. Returns the high watermark that commits them.
     ///
     /// # Errors
-    /// As [`ReplicaManager::append_as_coordinator`](crate::engine::replica::ReplicaManager).
+    /// As [`ReplicaManager::append_as_coordinator`](crate::replica::ReplicaManager).
     pub fn append(
         &self,
         cx: &mut Ctx,
@@ -134,7 +134,7 @@ pub(super) fn load<C: Coordinator>(coordinator: &mut C, cx: &mut Ctx, context: &
     let mut resume_at = cx.now;
     match context.replicas.read_as_coordinator(cx, id, next, LOAD_CHUNK_BYTES) {
         Ok(mut batches) => {
-            if cx.has_mutant(Mutant::CoordinatorLoadsHalf) && C::TOPIC == crate::engine::group::OFFSETS_TOPIC {
+            if cx.has_mutant(Mutant::CoordinatorLoadsHalf) && C::TOPIC == crate::group::OFFSETS_TOPIC {
                 batches.truncate(batches.len().div_ceil(2));
                 next = log.log_end;
             }

@@ -1,6 +1,6 @@
 //! A set of timers with fast access to the next one.
 
-use crate::engine::time::Instant;
+use crate::time::Instant;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// At most one timer for each key, ordered by deadline.

@@ -9,14 +9,14 @@
 //!
 //! A group is never in the state `Dead`, because deleted groups are removed.
 
-use crate::engine::group::member::{ClassicGroupMember, JoinParams};
-use crate::engine::group::outcome::ClassicGroupEnv;
-use crate::engine::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
-use crate::engine::group::responses::text;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
+use crate::group::member::{ClassicGroupMember, JoinParams};
+use crate::group::outcome::ClassicGroupEnv;
+use crate::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
+use crate::group::responses::text;
+use crate::time::Instant;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
+use kafkarium_protocol::error::ErrorCode;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -3,11 +3,11 @@
 //!
 //! A coordinator has two images: one at the end of the log for decisions, and one at the high watermark for responses.
 
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::record::{CommittedOffset, GroupMetadata, GroupRecord};
-use crate::engine::group::share::image::ShareGroupImage;
-use crate::engine::group::streams::image::StreamsGroupImage;
-use crate::engine::prng::fnv_1a;
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::record::{CommittedOffset, GroupMetadata, GroupRecord};
+use crate::group::share::image::ShareGroupImage;
+use crate::group::streams::image::StreamsGroupImage;
+use crate::prng::fnv_1a;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -230,7 +230,7 @@ impl GroupShardImage {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::ids::TopicId;
+    use kafkarium_protocol::ids::TopicId;
 
     fn offset(topic: &str, partition: i32, offset: Option<i64>) -> GroupRecord {
         let value = offset.map(|offset| CommittedOffset {

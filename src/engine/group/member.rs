@@ -1,7 +1,7 @@
 //! A member of a classic group, and the request with which it joins.
 
-use crate::engine::io::RequestToken;
-use crate::engine::time::Instant;
+use crate::io::RequestToken;
+use crate::time::Instant;
 use bytes::Bytes;
 use std::sync::Arc;
 

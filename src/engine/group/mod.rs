@@ -17,7 +17,7 @@ pub mod offsets;
 mod outcome;
 mod rebalance;
 pub mod record;
-pub(in crate::engine) mod responses;
+pub(crate) mod responses;
 pub mod session;
 pub mod shard;
 pub mod share;
@@ -26,19 +26,19 @@ pub mod snapshot;
 pub mod streams;
 
 #[cfg(test)]
-pub(in crate::engine) mod tests;
+pub(crate) mod tests;
 
-use crate::engine::broker::Broker;
-use crate::engine::controller::configs::{GroupTimeouts, consumer_group_timeouts};
-use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-pub use crate::engine::coordinator::partition_for;
-use crate::engine::coordinator::{CoordinatorContext, Coordinators};
-use crate::engine::io::Ctx;
-use crate::engine::txn::markers::MarkerId;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::protocol::peer::TxnMarker;
-pub(in crate::engine) use outcome::{GroupFollowUp, GroupOutcome};
+use crate::broker::Broker;
+use crate::controller::configs::{GroupTimeouts, consumer_group_timeouts};
+use crate::controller::image::{MetadataDelta, MetadataImage};
+pub use crate::coordinator::partition_for;
+use crate::coordinator::{CoordinatorContext, Coordinators};
+use crate::io::Ctx;
+use crate::txn::markers::MarkerId;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::peer::TxnMarker;
+pub(crate) use outcome::{GroupFollowUp, GroupOutcome};
 use shard::GroupShard;
 use std::collections::BTreeSet;
 
@@ -60,7 +60,7 @@ pub fn coordinator_of(image: &MetadataImage, group: &str) -> Option<BrokerId> {
 
 impl CoordinatorContext<'_> {
     /// The timeouts of a consumer group.
-    pub(in crate::engine) fn group_timeouts(&self, group: &str) -> GroupTimeouts {
+    pub(crate) fn group_timeouts(&self, group: &str) -> GroupTimeouts {
         consumer_group_timeouts(self.env.image, self.env.config, group)
     }
 }
@@ -70,7 +70,7 @@ impl GroupCoordinators {
     ///
     /// # Errors
     /// As [`Coordinators::shard`].
-    pub(in crate::engine) fn shard_for_read(
+    pub(crate) fn shard_for_read(
         &mut self,
         context: &CoordinatorContext,
         group: &str,
@@ -84,7 +84,7 @@ impl GroupCoordinators {
     ///
     /// # Errors
     /// If the marker cannot be written.
-    pub(in crate::engine) fn write_marker(
+    pub(crate) fn write_marker(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -101,7 +101,7 @@ impl GroupCoordinators {
 
 impl Broker {
     /// Committed metadata removed topics: removes the offsets that groups had committed for them.
-    pub(in crate::engine) fn on_topics_deleted(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
+    pub(crate) fn on_topics_deleted(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
         let deleted: BTreeSet<String> = delta
             .removed_topics
             .values()

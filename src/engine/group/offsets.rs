@@ -1,15 +1,15 @@
 //! Committed offsets: checks commits and deletions, and finds expired offsets (Kafka's `OffsetMetadataManager` and
 //! `ClassicGroup.validateOffsetCommit`). The shard executes the decisions.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState};
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::image::GroupImage;
-use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::streams::image::StreamsGroupImage;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::controller::image::MetadataImage;
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState};
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::image::GroupImage;
+use crate::group::record::{CommittedOffset, GroupRecord};
+use crate::group::shard::GroupShard;
+use crate::group::streams::image::StreamsGroupImage;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::sync::Arc;
 
 /// From this version on, OffsetCommit can return `GROUP_ID_NOT_FOUND`.

@@ -1,16 +1,16 @@
 //! The result of a decision: immediate responses, records to append, and the responses that follow when the records are
 //! committed, or fail.
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::coordinator::DeferredResponse;
-use crate::engine::group::record::GroupRecord;
-use crate::engine::io::RequestToken;
-use crate::engine::observe::GroupEvent;
-use crate::engine::share::state_operations::ShareOperation;
-use crate::engine::time::Instant;
-use crate::engine::txn::markers::MarkerId;
-use crate::protocol::codec::Response;
+use crate::config::ClusterConfig;
+use crate::coordinator::DeferredResponse;
+use crate::group::record::GroupRecord;
+use crate::io::RequestToken;
+use crate::observe::GroupEvent;
+use crate::share::state_operations::ShareOperation;
+use crate::time::Instant;
+use crate::txn::markers::MarkerId;
 use bytes::Bytes;
+use kafkarium_protocol::codec::Response;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

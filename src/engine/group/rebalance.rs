@@ -4,16 +4,16 @@
 //! Invariants: a generation starts only when every member has joined or its timeout has passed. A JoinGroup request
 //! gets one response. Of two clients with the same `group.instance.id` the earlier one is fenced.
 
-use crate::engine::coordinator::DeferredResponse;
-use crate::engine::group::classic::{ClassicGroup, GroupState, GroupTimer};
-use crate::engine::group::member::{JoinParams, WaitingRequest};
-use crate::engine::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
-use crate::engine::group::responses::{self, JoinResult, join_error_response};
-use crate::engine::io::RequestToken;
-use crate::engine::observe::GroupEvent;
-use crate::protocol::error::ErrorCode;
+use crate::coordinator::DeferredResponse;
+use crate::group::classic::{ClassicGroup, GroupState, GroupTimer};
+use crate::group::member::{JoinParams, WaitingRequest};
+use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
+use crate::group::responses::{self, JoinResult, join_error_response};
+use crate::io::RequestToken;
+use crate::observe::GroupEvent;
 use bytes::Bytes;
 use kafka_protocol::messages::JoinGroupResponse;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -285,9 +285,8 @@ impl ClassicGroup {
     /// Starts the next generation with the members that have joined, and with all static members.
     pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
         self.clear_join_due();
-        let is_late = |member: &&crate::engine::group::member::ClassicGroupMember| {
-            member.joining.is_none() && member.instance.is_none()
-        };
+        let is_late =
+            |member: &&crate::group::member::ClassicGroupMember| member.joining.is_none() && member.instance.is_none();
         let late: Vec<Arc<str>> = self.members.values().filter(is_late).map(|member| Arc::clone(&member.id)).collect();
         for id in late {
             self.take_member(&id);

@@ -1,10 +1,7 @@
 //! The responses to requests that may have to wait, for each version, and their errors.
 
-use crate::engine::coordinator::SetError;
-use crate::engine::group::member::WaitingRequest;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::StreamsGroupHeartbeatResponse;
+use crate::coordinator::SetError;
+use crate::group::member::WaitingRequest;
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafka_protocol::messages::{
@@ -12,6 +9,9 @@ use kafka_protocol::messages::{
     ShareGroupHeartbeatResponse, SyncGroupResponse, TxnOffsetCommitResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::StreamsGroupHeartbeatResponse;
 use std::sync::Arc;
 
 /// The first version of JoinGroup whose protocol may be null.

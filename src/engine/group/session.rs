@@ -3,15 +3,15 @@
 //!
 //! Invariant: an assignment is returned only when it is committed, so a later coordinator has the same one.
 
-use crate::engine::group::classic::{ClassicGroup, GroupState, GroupTimer};
-use crate::engine::group::member::WaitingRequest;
-use crate::engine::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
-use crate::engine::group::responses::{self, join_error_response};
-use crate::engine::observe::GroupEvent;
-use crate::engine::time::format_duration;
-use crate::protocol::error::ErrorCode;
+use crate::group::classic::{ClassicGroup, GroupState, GroupTimer};
+use crate::group::member::WaitingRequest;
+use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
+use crate::group::responses::{self, join_error_response};
+use crate::observe::GroupEvent;
+use crate::time::format_duration;
 use bytes::Bytes;
 use kafka_protocol::messages::SyncGroupResponse;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

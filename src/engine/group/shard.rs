@@ -6,39 +6,39 @@
 //! - Responses contain only what the high watermark has passed.
 //! - A write can be committed after its timeout. Then the images have it, as in every later coordinator.
 
-use crate::engine::controller::configs::streams_group_settings;
-use crate::engine::coordinator::deferred_response::map_write_error;
-use crate::engine::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition, TimerQueue};
-use crate::engine::group::classic::{ClassicGroup, GroupState};
-use crate::engine::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
-use crate::engine::group::consumer::record::ConsumerRecord;
-use crate::engine::group::consumer::timers::GroupTimers;
-use crate::engine::group::image::{GroupShardImage, ImageChange};
-use crate::engine::group::member::JoinParams;
-use crate::engine::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
-use crate::engine::group::record::{CommittedOffset, GroupRecord};
-use crate::engine::group::share::handlers::ShareGroup;
-use crate::engine::group::share::image::ShareGroupImage;
-use crate::engine::group::share::record::ShareGroupRecord;
-use crate::engine::group::shared_state::SharedGroupState;
-use crate::engine::group::streams::handlers::StreamsGroup;
-use crate::engine::group::streams::image::StreamsGroupImage;
-use crate::engine::group::streams::record::StreamsRecord;
-use crate::engine::group::{OFFSETS_TOPIC, offsets, responses};
-use crate::engine::io::Ctx;
-use crate::engine::log::is_commit_marker;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::{EventKind, GroupEvent};
-use crate::engine::share::settings::share_group_config;
-use crate::engine::share::state_operations::{ShareOperation, ShareOperationKind};
-use crate::engine::time::Instant;
-use crate::engine::txn::markers::MarkerId;
-use crate::engine::txn::metadata::NO_PRODUCER;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
-use crate::protocol::peer::TxnMarker;
-use crate::protocol::records::{self, BatchBuilder};
+use crate::controller::configs::streams_group_settings;
+use crate::coordinator::deferred_response::map_write_error;
+use crate::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition, TimerQueue};
+use crate::group::classic::{ClassicGroup, GroupState};
+use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
+use crate::group::consumer::record::ConsumerRecord;
+use crate::group::consumer::timers::GroupTimers;
+use crate::group::image::{GroupShardImage, ImageChange};
+use crate::group::member::JoinParams;
+use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
+use crate::group::record::{CommittedOffset, GroupRecord};
+use crate::group::share::handlers::ShareGroup;
+use crate::group::share::image::ShareGroupImage;
+use crate::group::share::record::ShareGroupRecord;
+use crate::group::shared_state::SharedGroupState;
+use crate::group::streams::handlers::StreamsGroup;
+use crate::group::streams::image::StreamsGroupImage;
+use crate::group::streams::record::StreamsRecord;
+use crate::group::{OFFSETS_TOPIC, offsets, responses};
+use crate::io::Ctx;
+use crate::log::is_commit_marker;
+use crate::mutant::Mutant;
+use crate::observe::{EventKind, GroupEvent};
+use crate::share::settings::share_group_config;
+use crate::share::state_operations::{ShareOperation, ShareOperationKind};
+use crate::time::Instant;
+use crate::txn::markers::MarkerId;
+use crate::txn::metadata::NO_PRODUCER;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::peer::TxnMarker;
+use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -130,7 +130,7 @@ impl GroupShard {
     }
 
     /// Runs an action on a classic group and applies its outcome.
-    pub(in crate::engine) fn with_group<R>(
+    pub(crate) fn with_group<R>(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -157,12 +157,7 @@ impl GroupShard {
 
     /// Applies an outcome: emits its events, sends its responses and appends its records. Its follow-ups wait for the
     /// commit.
-    pub(in crate::engine) fn apply_outcome(
-        &mut self,
-        cx: &mut Ctx,
-        context: &mut CoordinatorContext,
-        outcome: GroupOutcome,
-    ) {
+    pub(crate) fn apply_outcome(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, outcome: GroupOutcome) {
         let mut queue = VecDeque::from([outcome]);
         while let Some(outcome) = queue.pop_front() {
             for event in outcome.events {
@@ -351,13 +346,7 @@ impl GroupShard {
     }
 
     /// Handles a JoinGroup. Creates an unknown group if the client has no member id yet.
-    pub(in crate::engine) fn join(
-        &mut self,
-        cx: &mut Ctx,
-        context: &mut CoordinatorContext,
-        id: &Arc<str>,
-        join: JoinParams,
-    ) {
+    pub(crate) fn join(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>, join: JoinParams) {
         if self.consumer_group(id).is_some_and(|image| image.size() > 0) {
             return self.on_classic_join(cx, context, id, &join);
         }
@@ -389,7 +378,7 @@ impl GroupShard {
     }
 
     /// Deletes a group. The DeleteGroups request gets its result when the deletion is committed.
-    pub(in crate::engine) fn delete_group(
+    pub(crate) fn delete_group(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,

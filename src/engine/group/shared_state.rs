@@ -1,13 +1,13 @@
 //! The shared state of a broker's group coordinators: DeleteGroups requests for several of them, transaction markers
 //! with their results, and whether the broker was paused.
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::share::state_operations::ShareOperation;
-use crate::engine::time::Instant;
-use crate::engine::txn::markers::MarkerId;
-use crate::protocol::error::ErrorCode;
+use crate::config::ClusterConfig;
+use crate::io::{Ctx, RequestToken};
+use crate::share::state_operations::ShareOperation;
+use crate::time::Instant;
+use crate::txn::markers::MarkerId;
 use kafka_protocol::messages::DeleteGroupsResponse;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 
 /// How long a broker waits for missed metadata after it was paused, in milliseconds.
@@ -28,9 +28,9 @@ pub struct SharedGroupState {
     deletions: BTreeMap<u64, PendingDeletion>,
     last_deletion: u64,
     /// The results of transaction markers.
-    pub(in crate::engine) marker_results: Vec<(MarkerId, ErrorCode)>,
+    pub(crate) marker_results: Vec<(MarkerId, ErrorCode)>,
     /// Requests for the coordinators of share partitions. With an error they fail instead.
-    pub(in crate::engine) share_works: Vec<(ShareOperation, Result<(), ErrorCode>)>,
+    pub(crate) share_works: Vec<(ShareOperation, Result<(), ErrorCode>)>,
     /// The time of the broker's last step.
     last_step_at: Option<Instant>,
     /// The broker was paused. Until then other brokers may coordinate its groups without its knowledge.
@@ -40,7 +40,7 @@ pub struct SharedGroupState {
 impl SharedGroupState {
     /// Notes a step of the broker. After a pause as long as a broker session (SIGSTOP, a suspended machine), its groups may have another
     /// coordinator. Until it had time to receive that change, it returns no committed state from before the pause.
-    pub(in crate::engine) fn on_step(&mut self, now: Instant, config: &ClusterConfig) {
+    pub(crate) fn on_step(&mut self, now: Instant, config: &ClusterConfig) {
         // The controller counts from the last heartbeat.
         let least_ms = config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
         if self.last_step_at.is_some_and(|before| now >= before.plus_millis(least_ms)) {
@@ -54,7 +54,7 @@ impl SharedGroupState {
     }
 
     /// Registers a DeleteGroups request and returns its number. The response follows when its last group is done.
-    pub(in crate::engine) fn begin_deletion(&mut self, token: RequestToken, response: DeleteGroupsResponse) -> u64 {
+    pub(crate) fn begin_deletion(&mut self, token: RequestToken, response: DeleteGroupsResponse) -> u64 {
         self.last_deletion += 1;
         let remaining = response.results.len();
         self.deletions.insert(self.last_deletion, PendingDeletion { token, response, remaining });
@@ -62,7 +62,7 @@ impl SharedGroupState {
     }
 
     /// Groups of DeleteGroups requests are done: request, index in it, error.
-    pub(in crate::engine) fn finish_deletions(&mut self, cx: &mut Ctx, done: Vec<(u64, usize, ErrorCode)>) {
+    pub(crate) fn finish_deletions(&mut self, cx: &mut Ctx, done: Vec<(u64, usize, ErrorCode)>) {
         for (request, index, error) in done {
             let Some(deletion) = self.deletions.get_mut(&request) else { continue };
             deletion.response.results[index].error_code = error.code();

@@ -4,8 +4,8 @@
 //! Invariants: epochs and start offsets rise strictly. An epoch can have no records: a leader adds its epoch when it is
 //! elected (KAFKA-7415), and a truncation to that offset removes it (KAFKA-10706).
 
-use crate::protocol::ids::EpochEnd;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_protocol::ids::EpochEnd;
 
 const VERSION: u8 = 1;
 const ENTRY_SIZE: usize = 12;

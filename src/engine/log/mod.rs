@@ -7,7 +7,7 @@
 
 mod append;
 mod cleaner;
-pub(in crate::engine) mod damaged;
+pub(crate) mod damaged;
 mod epochs;
 mod partition_log;
 mod producer_state;

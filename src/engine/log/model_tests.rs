@@ -1,10 +1,10 @@
 //! Compares a log with a model that stores only the batches, and reads all of them for every query.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::log::testing::{TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
-use crate::engine::testing::proptest_cases;
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::ids::EpochEnd;
+use crate::config::TopicConfig;
+use crate::log::testing::{TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::testing::proptest_cases;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::EpochEnd;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -180,10 +180,7 @@ impl ModelRun {
         ModelRun { one, model: Model::default(), epoch: 1, history, persisted_ops: ops, trimmed: false }
     }
 
-    fn append_from_client(
-        &mut self,
-        batch: crate::protocol::batch::Batch,
-    ) -> Result<crate::engine::log::LogAppendInfo, ()> {
+    fn append_from_client(&mut self, batch: kafkarium_protocol::batch::Batch) -> Result<crate::log::LogAppendInfo, ()> {
         let result = self.one.append(self.epoch, batch).map_err(|_| ())?;
         if !result.is_duplicate {
             let stored = self.one.batches().last().expect("stored").header;

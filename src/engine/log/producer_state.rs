@@ -7,12 +7,12 @@
 //!
 //! Not here: whether a producer may write (`txn/`), and the records in batches, except those of markers.
 
-use crate::engine::log::transactions::{AbortedTransaction, TransactionIndex, put_count, read_count};
-use crate::engine::observe::ProducerDetail;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::records;
+use crate::log::transactions::{AbortedTransaction, TransactionIndex, put_count, read_count};
+use crate::observe::ProducerDetail;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::records;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -390,7 +390,7 @@ impl ProducerState {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::records::BatchBuilder;
+    use kafkarium_protocol::records::BatchBuilder;
 
     /// A batch of producer 7.
     fn header(epoch: i16, base_sequence: i32, records: i32, base_offset: i64) -> BatchHeader {

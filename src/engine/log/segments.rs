@@ -4,10 +4,10 @@
 //! Invariants: there is always at least one segment, and the last one is active. Base offsets rise strictly. The sizes
 //! add up.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::log::transactions::{put_count, read_count};
-use crate::protocol::batch::BatchHeader;
+use crate::config::TopicConfig;
+use crate::log::transactions::{put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeMap;
 
 const SEGMENT_SIZE: usize = 40;
@@ -233,7 +233,7 @@ fn batch_size(header: &BatchHeader) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::records::BatchBuilder;
+    use kafkarium_protocol::records::BatchBuilder;
 
     fn header(base_offset: i64, timestamp: i64) -> BatchHeader {
         BatchBuilder::new().base_offset(base_offset).value(timestamp, b"v").build().expect("a batch").header

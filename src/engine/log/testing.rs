@@ -1,14 +1,14 @@
 //! A log for the tests of this folder: appends in one line, and restarts after any loss.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::io::{LogRead, StorageOp};
-use crate::engine::log::append::{AppendError, LogAppendInfo};
-use crate::engine::log::partition_log::PartitionLog;
-use crate::engine::observe::TruncationReason;
-use crate::engine::testing::{Harness, MemoryStore};
-use crate::protocol::batch::Batch;
-use crate::protocol::ids::{LogId, PartitionId, TopicId};
-use crate::protocol::records::BatchBuilder;
+use crate::config::TopicConfig;
+use crate::io::{LogRead, StorageOp};
+use crate::log::append::{AppendError, LogAppendInfo};
+use crate::log::partition_log::PartitionLog;
+use crate::observe::TruncationReason;
+use crate::testing::{Harness, MemoryStore};
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
+use kafkarium_protocol::records::BatchBuilder;
 
 pub(super) const LOG: LogId = LogId(7);
 pub(super) const PARTITION: PartitionId = PartitionId { topic: TopicId(uuid::Uuid::from_u128(9)), partition: 0 };

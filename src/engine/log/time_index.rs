@@ -4,9 +4,9 @@
 //! search can start after the last entry below its target, also if timestamps are not in order. Entries have a minimum
 //! distance in bytes; when there are too many, every second one is removed and the distance doubles.
 
-use crate::engine::log::transactions::{put_count, read_count};
-use crate::protocol::batch::BatchHeader;
+use crate::log::transactions::{put_count, read_count};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_protocol::batch::BatchHeader;
 
 const FIRST_STRIDE_BYTES: u64 = 64 * 1024;
 const ENTRIES_MAX: usize = 256;
@@ -115,7 +115,7 @@ impl TimeIndex {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::records::BatchBuilder;
+    use kafkarium_protocol::records::BatchBuilder;
 
     /// A batch of one stride.
     fn header(offset: i64, timestamp: i64) -> BatchHeader {

@@ -7,17 +7,17 @@
 //! Invariants: a candidate sends requests only when its own vote is synced. A voter votes once in an epoch, for a log
 //! that is not behind its own. Voters that follow an active leader refuse pre-votes.
 
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::engine::quorum::report::{VoteDecision, VoteRejection};
-use crate::engine::quorum::voters::ReplicaKey;
-use crate::engine::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, Role, SentRequest};
-use crate::engine::rpc::Rpc;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::{PeerRequest, PeerResponse, VoteRequest, VoteResponse};
+use crate::io::{Ctx, Wake};
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use crate::quorum::report::{VoteDecision, VoteRejection};
+use crate::quorum::voters::ReplicaKey;
+use crate::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, Role, SentRequest};
+use crate::rpc::Rpc;
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{PeerRequest, PeerResponse, VoteRequest, VoteResponse};
 use std::collections::BTreeSet;
 
 /// The state of a prospective voter or a candidate.

@@ -7,20 +7,20 @@
 //! After the fetch timeout without a response a voter starts an election, and an observer looks for the leader. The
 //! timeout does not run while the broker waits for its own disk, because a slow disk is no sign of a dead leader.
 
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::observe::{EventKind, TruncationReason};
-use crate::engine::quorum::snapshot::SnapshotDownload;
-use crate::engine::quorum::{Quorum, RETRY_BACKOFF_MS, Role, SentRequest, log};
-use crate::engine::rpc::Rpc;
-use crate::engine::time::Instant;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
-use crate::protocol::peer::{
+use crate::io::{Ctx, Wake};
+use crate::observe::{EventKind, TruncationReason};
+use crate::quorum::snapshot::SnapshotDownload;
+use crate::quorum::{Quorum, RETRY_BACKOFF_MS, Role, SentRequest, log};
+use crate::rpc::Rpc;
+use crate::time::Instant;
+use bytes::BytesMut;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
+use kafkarium_protocol::peer::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, PeerRequest, PeerResponse, QuorumEpochResponse, QuorumFetchRequest,
     QuorumFetchResponse,
 };
-use bytes::BytesMut;
 
 /// The state of fetching the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -8,21 +8,21 @@
 //! another leader (`LeaderState`'s check of the quorum). Fetches without new records wait, and are answered as soon as
 //! there are some.
 
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::io::{Ctx, ReadError, Wake};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::engine::quorum::log::{FetchValidation, voter_change};
-use crate::engine::quorum::voters::{VoterChangeError, VoterHistory, VoterSet};
-use crate::engine::quorum::{Quorum, QuorumConfig, Role, SentRequest, log};
-use crate::engine::rpc::Rpc;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId, LogId};
-use crate::protocol::peer::{
+use crate::controller::record::MetadataRecord;
+use crate::io::{Ctx, ReadError, Wake};
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use crate::quorum::log::{FetchValidation, voter_change};
+use crate::quorum::voters::{VoterChangeError, VoterHistory, VoterSet};
+use crate::quorum::{Quorum, QuorumConfig, Role, SentRequest, log};
+use crate::rpc::Rpc;
+use crate::time::Instant;
+use bytes::Bytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId};
+use kafkarium_protocol::peer::{
     BeginQuorumEpochRequest, PeerRequest, PeerResponse, QuorumFetchRequest, QuorumFetchResponse, SnapshotId,
 };
-use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;

@@ -9,13 +9,13 @@
 //! The metadata log has no producers, transactions, retention and timestamps, so it is no log of a partition. The
 //! roles, not this module, check what a leader sends.
 
-use crate::engine::controller::record::{self, MetadataRecord};
-use crate::engine::io::{Ctx, LogRead, ReadError, StorageOp};
-use crate::engine::quorum::voters::VoterSet;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::ids::{EpochEnd, LogId, PartitionId};
-use crate::protocol::peer::SnapshotId;
-use crate::protocol::records;
+use crate::controller::record::{self, MetadataRecord};
+use crate::io::{Ctx, LogRead, ReadError, StorageOp};
+use crate::quorum::voters::VoterSet;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
+use kafkarium_protocol::peer::SnapshotId;
+use kafkarium_protocol::records;
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
@@ -374,7 +374,7 @@ pub(super) fn voter_change(batch: &Batch) -> Result<Option<VoterChange>, ReadErr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::testing::{Harness, MemoryStore};
+    use crate::testing::{Harness, MemoryStore};
 
     fn create_log(harness: &mut Harness, epochs: &[i32]) -> MetadataLog {
         let (mut log, _) = MetadataLog::recover(&harness.store, &[], i64::MAX).expect("readable");

@@ -17,16 +17,16 @@
 //! Invariant: this state ends when the removal of the store's notes is synced, so a restart never brings it back. It also
 //! ends when this broker leads with what it has.
 
-use crate::engine::data_loss::{self, LogLoss, StoreLosses};
-use crate::engine::io::{Ctx, ReadError};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::engine::quorum::Quorum;
-use crate::engine::quorum::recovery::UnreadableData;
-use crate::engine::quorum::request::EpochAndPosition;
-use crate::engine::time::Instant;
-use crate::protocol::ids::{BrokerId, LogId, PartitionId};
-use crate::protocol::peer::VoteRequest;
+use crate::data_loss::{self, LogLoss, StoreLosses};
+use crate::io::{Ctx, ReadError};
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use crate::quorum::Quorum;
+use crate::quorum::recovery::UnreadableData;
+use crate::quorum::request::EpochAndPosition;
+use crate::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
+use kafkarium_protocol::peer::VoteRequest;
 use std::collections::BTreeMap;
 
 /// After this many election timeouts without a leader it votes again.

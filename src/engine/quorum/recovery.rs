@@ -3,12 +3,12 @@
 //!
 //! Invariant: log and snapshots match: the log starts at the end of a snapshot, or at 0.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::{LogRead, ReadError, StorageOp};
-use crate::engine::quorum::log::{MetadataLog, VoterChange};
-use crate::engine::quorum::{ElectionState, STATE_KEY, snapshot};
-use crate::protocol::ids::LogId;
-use crate::protocol::peer::SnapshotId;
+use crate::controller::image::MetadataImage;
+use crate::io::{LogRead, ReadError, StorageOp};
+use crate::quorum::log::{MetadataLog, VoterChange};
+use crate::quorum::{ElectionState, STATE_KEY, snapshot};
+use kafkarium_protocol::ids::LogId;
+use kafkarium_protocol::peer::SnapshotId;
 
 /// The quorum's state as read from the store: election, snapshots, log and voter changes.
 pub(super) struct RecoveredQuorum {

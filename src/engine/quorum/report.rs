@@ -5,13 +5,13 @@
 //!
 //! Not here: the combined view of all reports, and texts for people.
 
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::io::Wake;
-use crate::engine::observe::QuorumSnapshot;
-use crate::engine::quorum::follower::FetchState;
-use crate::engine::quorum::{Quorum, Role, SentRequest};
-use crate::engine::time::Instant;
-use crate::protocol::ids::BrokerId;
+use crate::controller::record::MetadataRecord;
+use crate::io::Wake;
+use crate::observe::QuorumSnapshot;
+use crate::quorum::follower::FetchState;
+use crate::quorum::{Quorum, Role, SentRequest};
+use crate::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

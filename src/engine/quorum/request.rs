@@ -1,6 +1,6 @@
 //! The requests between members of the metadata quorum.
 
-use crate::protocol::peer::{
+use kafkarium_protocol::peer::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchSnapshotRequest, QuorumFetchRequest, VoteRequest,
 };
 

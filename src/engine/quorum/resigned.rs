@@ -4,12 +4,12 @@
 //!
 //! It votes for no other broker in the epoch that it led, because it has voted for itself.
 
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::quorum::{Quorum, Role, SentRequest};
-use crate::engine::rpc::Rpc;
-use crate::engine::time::Instant;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::{EndQuorumEpochRequest, PeerRequest};
+use crate::io::{Ctx, Wake};
+use crate::quorum::{Quorum, Role, SentRequest};
+use crate::rpc::Rpc;
+use crate::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{EndQuorumEpochRequest, PeerRequest};
 use std::collections::BTreeSet;
 
 /// The state of a leader that has resigned.

@@ -7,19 +7,19 @@
 //!
 //! A snapshot is one JSON document in one named value: a few megabytes for some thousand partitions.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::io::{Ctx, LogRead, ReadError, StorageOp};
-use crate::engine::observe::{EventKind, TruncationReason};
-use crate::engine::quorum::follower::FetchState;
-use crate::engine::quorum::log;
-use crate::engine::quorum::voters::VoterHistory;
-use crate::engine::quorum::{Quorum, Role, SentRequest};
-use crate::engine::rpc::Rpc;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, LogId, PartitionId};
-use crate::protocol::peer::{FetchSnapshotRequest, FetchSnapshotResponse, PeerRequest, PeerResponse, SnapshotId};
+use crate::controller::image::MetadataImage;
+use crate::controller::record::MetadataRecord;
+use crate::io::{Ctx, LogRead, ReadError, StorageOp};
+use crate::observe::{EventKind, TruncationReason};
+use crate::quorum::follower::FetchState;
+use crate::quorum::log;
+use crate::quorum::voters::VoterHistory;
+use crate::quorum::{Quorum, Role, SentRequest};
+use crate::rpc::Rpc;
 use bytes::{Bytes, BytesMut};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
+use kafkarium_protocol::peer::{FetchSnapshotRequest, FetchSnapshotResponse, PeerRequest, PeerResponse, SnapshotId};
 
 /// The largest piece of a snapshot in one response, in bytes.
 const CHUNK_BYTES: u32 = 1024 * 1024;

@@ -3,12 +3,12 @@
 //!
 //! It may have voted in this epoch: the election has that state, not the role.
 
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::quorum::follower::FetchState;
-use crate::engine::quorum::{Quorum, Role};
-use crate::engine::rpc::Rpc;
-use crate::engine::time::Instant;
-use crate::protocol::ids::BrokerId;
+use crate::io::{Ctx, Wake};
+use crate::quorum::follower::FetchState;
+use crate::quorum::{Quorum, Role};
+use crate::rpc::Rpc;
+use crate::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
 
 /// The state of a broker that knows no leader in its epoch.
 #[derive(Debug, Clone)]

@@ -10,8 +10,8 @@
 //!
 //! Not here: voters that are not among the initial ones.
 
-use crate::engine::quorum::log::VoterChange;
-use crate::protocol::ids::{BrokerId, DirectoryId};
+use crate::quorum::log::VoterChange;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::collections::BTreeMap;
 
 /// The voters and their log directories.

@@ -3,9 +3,9 @@
 //!
 //! The host that accepts connections asks this module first. The engine sees a connection only after that.
 
-use crate::engine::quota::image::{QuotaImage, QuotaLimit};
-use crate::engine::quota::rate::{QuotaWindows, Rate};
-use crate::engine::time::Instant;
+use crate::quota::image::{QuotaImage, QuotaLimit};
+use crate::quota::rate::{QuotaWindows, Rate};
+use crate::time::Instant;
 use core::net::IpAddr;
 use std::collections::BTreeMap;
 
@@ -41,8 +41,8 @@ impl ConnectionQuotas {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::controller::record::MetadataRecord;
-    use crate::engine::quota::image::{QuotaEntity, QuotaKey};
+    use crate::controller::record::MetadataRecord;
+    use crate::quota::image::{QuotaEntity, QuotaKey};
 
     #[test]
     fn only_the_address_that_exceeds_its_quota_is_delayed() {

@@ -3,8 +3,8 @@
 //! Invariants: a limit is stored as it was set, to a billionth. The quota of a client depends only on its names, in
 //! Kafka's order (`ClientQuotaManager`): the most specific entity first, and users before client ids.
 
-use crate::engine::controller::image::pairs;
-use crate::engine::controller::record::MetadataRecord;
+use crate::controller::image::pairs;
+use crate::controller::record::MetadataRecord;
 use core::fmt;
 use core::net::IpAddr;
 use core::str::FromStr;
@@ -261,7 +261,7 @@ impl QuotaImage {
     }
 
     /// Applies a record about a quota; ignores others.
-    pub(in crate::engine) fn apply(&mut self, record: &MetadataRecord) {
+    pub(crate) fn apply(&mut self, record: &MetadataRecord) {
         let MetadataRecord::ClientQuota { entity, key, value } = record else { return };
         let quotas = self.entities.entry(entity.clone()).or_default();
         match value {

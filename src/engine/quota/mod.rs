@@ -19,15 +19,15 @@
 
 pub mod connections;
 pub mod image;
-pub(in crate::engine) mod mutations;
+pub(crate) mod mutations;
 pub mod rate;
 
-use crate::engine::io::{Ctx, Effect, RequestToken};
-use crate::engine::observe::EventKind;
-use crate::engine::time::Instant;
-use crate::protocol::codec::{Request, RequestHeader, Response};
-use crate::protocol::ids::ConnectionId;
+use crate::io::{Ctx, Effect, RequestToken};
+use crate::observe::EventKind;
+use crate::time::Instant;
 use image::{ONE, QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::ids::ConnectionId;
 use rate::{QuotaWindows, Rate};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +73,7 @@ struct QuotaUsage {
 
 /// Measures the usage of a broker's clients, and throttles those that exceed a quota (Kafka's `ClientQuotaManager`).
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct QuotaManager {
+pub(crate) struct QuotaManager {
     image: Arc<QuotaImage>,
     windows: QuotaWindows,
     clients: BTreeMap<ConnectionId, Arc<ClientQuotas>>,

@@ -3,10 +3,10 @@
 //! Above the limit, newer versions of CreateTopics, DeleteTopics and CreatePartitions are refused with
 //! THROTTLING_QUOTA_EXCEEDED. Older versions succeed, and the broker then stops reading from the client for a while.
 
-use crate::engine::quota::image::{QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
-use crate::engine::quota::rate::{QuotaWindows, TokenBucket};
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
+use crate::quota::image::{QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
+use crate::quota::rate::{QuotaWindows, TokenBucket};
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
 
 /// Above this number of buckets, those without a negative balance are removed.
@@ -14,7 +14,7 @@ const BUCKETS_MAX: usize = 1_024;
 
 /// The token buckets of clients that create and delete partitions. They are lost with the controller, as in Kafka.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct MutationQuotas {
+pub(crate) struct MutationQuotas {
     buckets: BTreeMap<QuotaGroup, TokenBucket>,
 }
 
@@ -42,7 +42,7 @@ impl MutationQuotas {
 
 /// The partitions that a client may create or delete in one request, and its throttle time.
 #[derive(Debug, Default)]
-pub(in crate::engine) struct MutationPermits<'a> {
+pub(crate) struct MutationPermits<'a> {
     /// `None`: unlimited.
     bucket: Option<(&'a mut TokenBucket, QuotaLimit)>,
     windows: QuotaWindows,

@@ -1,15 +1,15 @@
 //! Tests responses to clients with quotas, and how long their connections are muted.
 
-use crate::engine::group::tests::{Cluster, text};
-use crate::engine::observe::EventKind;
-use crate::engine::quota::image::{QuotaKey, QuotaLimit};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::records::BatchBuilder;
+use crate::group::tests::{Cluster, text};
+use crate::observe::EventKind;
+use crate::quota::image::{QuotaKey, QuotaLimit};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::records::BatchBuilder;
 
 const TOPIC: &str = "orders";
 

@@ -7,13 +7,13 @@
 
 use super::verification::{self, VerificationGuard, produce_error_code};
 use super::{ReplicaAccess, ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::log::{AppendError, RecordError};
-use crate::engine::observe::EventKind;
-use crate::protocol::batch::{Batch, BatchError};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::io::Ctx;
+use crate::log::{AppendError, RecordError};
+use crate::observe::EventKind;
 use bytes::Bytes;
+use kafkarium_protocol::batch::{Batch, BatchError};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 /// The number of the zstd codec, which versions of Produce below 7 do not know.
 const ZSTD: i16 = 4;
@@ -21,7 +21,7 @@ const ZSTD_FROM: i16 = 7;
 
 /// The fields of a Produce request for all its partitions.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct ProduceParams {
+pub(crate) struct ProduceParams {
     /// −1 for all in-sync replicas, 1 for the leader, 0 for no response.
     pub acks: i16,
     /// The version of the request.
@@ -32,7 +32,7 @@ pub(in crate::engine) struct ProduceParams {
 
 /// A client's batch that was appended, now or before.
 #[derive(Debug)]
-pub(in crate::engine) struct ClientAppendInfo {
+pub(crate) struct ClientAppendInfo {
     pub first_offset: i64,
     pub next_offset: i64,
     /// −1 if the topic keeps the producers' timestamps.
@@ -44,7 +44,7 @@ pub(in crate::engine) struct ClientAppendInfo {
 
 /// Why a client's batch was not appended.
 #[derive(Debug)]
-pub(in crate::engine) struct ProduceError {
+pub(crate) struct ProduceError {
     pub code: ErrorCode,
     pub message: Option<String>,
     /// The records at fault, if the log names them.
@@ -97,7 +97,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// Why this broker refuses it, as in Kafka's `ReplicaManager`.
-    pub(in crate::engine) fn append_from_client(
+    pub(crate) fn append_from_client(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -174,7 +174,7 @@ impl ReplicaManager {
     /// # Errors
     /// `NOT_LEADER_OR_FOLLOWER` if this broker does not lead in that epoch, `NOT_ENOUGH_REPLICAS`, or why the log
     /// refuses.
-    pub(in crate::engine) fn append_as_coordinator(
+    pub(crate) fn append_as_coordinator(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,

@@ -7,10 +7,10 @@
 
 use super::ReplicaManager;
 use super::timers::{ReplicaTimer, ReplicaTimers};
-use crate::engine::io::{Ctx, DIR_META_PREFIX, LogRead, StorageOp, dir_meta_key};
-use crate::engine::time::Instant;
-use crate::protocol::ids::{LogId, PartitionId};
+use crate::io::{Ctx, DIR_META_PREFIX, LogRead, StorageOp, dir_meta_key};
+use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_protocol::ids::{LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The prefix of the values in the store; the number of the group follows.
@@ -24,7 +24,7 @@ const INTERVAL_MS: u64 = 1_000;
 
 /// The stored high watermarks of a broker's logs, and the changes that are not written yet.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct HighWatermarkCheckpoint {
+pub(crate) struct HighWatermarkCheckpoint {
     due: Option<Instant>,
     is_urgent: bool,
     /// The high watermarks as written, or as the next write has them.
@@ -157,8 +157,8 @@ impl ReplicaManager {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::io::LogStore;
-    use crate::engine::testing::{Harness, MemoryStore};
+    use crate::io::LogStore;
+    use crate::testing::{Harness, MemoryStore};
 
     fn put(key: &str, decode_entries: &[(u64, i64)]) -> StorageOp {
         let mut value = BytesMut::new();

@@ -7,9 +7,9 @@
 
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::log::{CleaningPass, CleaningProgress};
-use crate::protocol::ids::PartitionId;
+use crate::io::Ctx;
+use crate::log::{CleaningPass, CleaningProgress};
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
 /// The pause after each slice, in milliseconds, so that cleaning takes a small part of a broker's time.

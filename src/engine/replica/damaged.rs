@@ -10,17 +10,17 @@
 
 use super::partition::Replica;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::config::TopicConfig;
-use crate::engine::controller::damaged::OrphanLog;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::PartitionState;
-use crate::engine::data_loss::{self, LogLoss, StoreLosses};
-use crate::engine::io::{Ctx, LogInfo, ReadError};
-use crate::engine::log::{PartitionLog, damaged};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::{EventKind, TruncationReason};
-use crate::protocol::ids::PartitionId;
-use crate::protocol::peer::DamagedReplicas;
+use crate::config::TopicConfig;
+use crate::controller::damaged::OrphanLog;
+use crate::controller::image::MetadataImage;
+use crate::controller::record::PartitionState;
+use crate::data_loss::{self, LogLoss, StoreLosses};
+use crate::io::{Ctx, LogInfo, ReadError};
+use crate::log::{PartitionLog, damaged};
+use crate::mutant::Mutant;
+use crate::observe::{EventKind, TruncationReason};
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::peer::DamagedReplicas;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -47,7 +47,7 @@ impl DamagedReplica {
 
 /// The losses of the replicas on this broker.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct DamageTracker {
+pub(crate) struct DamageTracker {
     replicas: BTreeMap<PartitionId, DamagedReplica>,
     /// Why nothing in the store could be read.
     everything: Option<String>,
@@ -230,7 +230,7 @@ impl ReplicaManager {
     }
 
     /// Logs whose partitions the metadata does not know.
-    pub(in crate::engine) fn logs_unknown_to(&self, image: &MetadataImage) -> Vec<OrphanLog> {
+    pub(crate) fn logs_unknown_to(&self, image: &MetadataImage) -> Vec<OrphanLog> {
         // Logs of removed partitions that are about to be deleted do not count.
         let unknown =
             self.partitions.iter().filter(|(id, _)| image.partition(**id).is_none() && !self.backlog.contains(**id));

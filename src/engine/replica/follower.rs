@@ -19,14 +19,14 @@
 use super::partition::Role;
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::TruncationReason;
-use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
-use crate::protocol::peer::{
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::observe::TruncationReason;
+use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
+use kafkarium_protocol::peer::{
     PeerRequest, PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -42,7 +42,7 @@ struct SentPosition {
 
 /// The fetches from one leader.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ReplicaFetcher {
+pub(crate) struct ReplicaFetcher {
     session_id: i32,
     session_epoch: i32,
     /// Correlation ids and session epochs of the pending requests, in order: one, or a second that completes it.

@@ -2,15 +2,15 @@
 //! read them.
 
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::replica::session::PartitionWatcher;
-use crate::engine::rpc::Rpc;
-use crate::protocol::ids::PartitionId;
+use crate::io::Ctx;
+use crate::replica::session::PartitionWatcher;
+use crate::rpc::Rpc;
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
 impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
-    pub(in crate::engine) fn after_coordinators(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub(crate) fn after_coordinators(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
         self.finish_step(cx, rpc, env);
     }
 
@@ -22,12 +22,12 @@ impl ReplicaManager {
     }
 
     /// The partitions whose leadership or high watermark has changed since the last call.
-    pub(in crate::engine) fn take_coordinator_changes(&mut self) -> BTreeSet<PartitionId> {
+    pub(crate) fn take_coordinator_changes(&mut self) -> BTreeSet<PartitionId> {
         std::mem::take(&mut self.coordinator_changes)
     }
 
     /// Share groups start or stop watching a partition.
-    pub(in crate::engine) fn watch_for_shares(&mut self, id: PartitionId, is_read: bool) {
+    pub(crate) fn watch_for_shares(&mut self, id: PartitionId, is_read: bool) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if is_read {
             replica.readers.insert(PartitionWatcher::Shares);
@@ -37,12 +37,12 @@ impl ReplicaManager {
     }
 
     /// The partitions that share groups read and that have changed since the last call.
-    pub(in crate::engine) fn take_share_changes(&mut self) -> BTreeSet<PartitionId> {
+    pub(crate) fn take_share_changes(&mut self) -> BTreeSet<PartitionId> {
         std::mem::take(&mut self.share_changes)
     }
 
     /// Whether there are changes that coordinators do not know.
-    pub(in crate::engine) fn has_coordinator_changes(&self) -> bool {
+    pub(crate) fn has_coordinator_changes(&self) -> bool {
         !self.coordinator_changes.is_empty()
     }
 }

@@ -8,19 +8,19 @@
 use super::partition::Role;
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::protocol::peer::{
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::peer::{
     AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult, PeerRequest, PeerResponse,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The ISR changes that wait to be sent to the controller, or for its response.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct AlterPartitionManager {
+pub(crate) struct AlterPartitionManager {
     /// Partitions with a proposal that has to be sent (again).
     queue: BTreeSet<PartitionId>,
     /// Partitions in the pending request, with the partition epoch that was sent: a response applies only to that

@@ -4,16 +4,16 @@
 //! flight. The high watermark never exceeds what any of them has persisted. It does not advance while the committed ISR
 //! is below `min.insync.replicas` (strict min ISR, KIP-966). Requests are sent by `isr.rs`.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::mutant::Mutant;
-use crate::engine::time::Instant;
-use crate::protocol::ids::BrokerId;
+use crate::config::TopicConfig;
+use crate::controller::image::MetadataImage;
+use crate::mutant::Mutant;
+use crate::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A follower's progress, from its fetches in this leader epoch.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct FollowerProgress {
+pub(crate) struct FollowerProgress {
     /// It has persisted everything before; `None` before its first fetch.
     pub offset: Option<i64>,
     pub log_start: i64,
@@ -77,7 +77,7 @@ impl FollowerProgress {
 
 /// A change of the ISR that the controller has not decided yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct PendingIsr {
+pub(crate) struct PendingIsr {
     /// The requested ISR, each member with the broker epoch of its fetches when it was proposed (KIP-903,
     /// `Partition.prepareIsrExpand`): a position from before a restart does not count after it.
     pub isr: Vec<(BrokerId, Option<i64>)>,
@@ -89,7 +89,7 @@ pub(in crate::engine) struct PendingIsr {
 
 /// One partition of a parked request, waiting for an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) struct OffsetWait {
+pub(crate) struct OffsetWait {
     pub offset: i64,
     /// The request.
     pub parked: u64,
@@ -99,7 +99,7 @@ pub(in crate::engine) struct OffsetWait {
 
 /// A leader's state.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct LeaderState {
+pub(crate) struct LeaderState {
     pub epoch_start: i64,
     /// The ISR as the controller has decided it.
     pub isr: Vec<BrokerId>,
@@ -259,7 +259,7 @@ impl LeaderState {
 }
 
 /// What decides which replicas are in sync, besides the leader's own data.
-pub(in crate::engine) struct IsrContext<'a> {
+pub(crate) struct IsrContext<'a> {
     /// The metadata applied.
     pub image: &'a MetadataImage,
     pub config: &'a TopicConfig,

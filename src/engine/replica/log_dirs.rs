@@ -5,9 +5,9 @@
 //! Not here: moves between directories (`moves.rs`).
 
 use super::ReplicaManager;
-use crate::engine::io::{Ctx, LogRead, StorageOp, dir_meta_key};
-use crate::protocol::ids::{LogDir, LogId};
+use crate::io::{Ctx, LogRead, StorageOp, dir_meta_key};
 use bytes::{Buf, Bytes};
+use kafkarium_protocol::ids::{LogDir, LogId};
 
 /// The name of the last log's number, in the directory of each deleted log.
 const LAST_LOG_KEY: &str = "replica/last-log";

@@ -6,10 +6,10 @@
 use super::partition::Replica;
 use super::timers::ReplicaTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::log::LogToClean;
-use crate::engine::time::{Instant, WallTime};
-use crate::protocol::ids::PartitionId;
+use crate::io::Ctx;
+use crate::log::LogToClean;
+use crate::time::{Instant, WallTime};
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
@@ -18,7 +18,7 @@ pub(super) const LOG_CHECKPOINT_INTERVAL_MS: u64 = 30_000;
 
 /// When a log is next due for retention and for compaction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(in crate::engine) struct LogDeadlines {
+pub(crate) struct LogDeadlines {
     /// Something has changed, and the others may be outdated.
     is_touched: bool,
     /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
@@ -110,7 +110,7 @@ impl Replica {
 
 impl ReplicaManager {
     /// A log has changed, or its settings.
-    pub(in crate::engine) fn touch_log(&mut self, id: PartitionId) {
+    pub(crate) fn touch_log(&mut self, id: PartitionId) {
         if let Some(replica) = self.partitions.get_mut(&id) {
             self.upkeep.touch(id, replica);
         }

@@ -3,15 +3,15 @@
 
 use super::purgatory::{ParkedPartition, PendingResponse, WaitFor};
 use super::{ReplicaAccess, ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::log::ProducerSummary;
-use crate::engine::mutant::Mutant;
-use crate::engine::rpc::Rpc;
-use crate::engine::txn::markers::{MarkerId, marker_batch};
-use crate::engine::txn::metadata::EPOCH_BUMP_VERSION;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
-use crate::protocol::peer::TxnMarker;
+use crate::io::Ctx;
+use crate::log::ProducerSummary;
+use crate::mutant::Mutant;
+use crate::rpc::Rpc;
+use crate::txn::markers::{MarkerId, marker_batch};
+use crate::txn::metadata::EPOCH_BUMP_VERSION;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::peer::TxnMarker;
 
 impl ReplicaManager {
     /// Writes a marker; [`ReplicaManager::take_marker_results`] returns the result.
@@ -19,7 +19,7 @@ impl ReplicaManager {
     /// # Errors
     /// If it cannot be written: `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `NOT_ENOUGH_REPLICAS`,
     /// `INVALID_PRODUCER_EPOCH`, `TRANSACTION_COORDINATOR_FENCED`, or why the log refuses.
-    pub(in crate::engine) fn write_marker(
+    pub(crate) fn write_marker(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
@@ -45,7 +45,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// As [`ReplicaManager::write_marker`].
-    pub(in crate::engine) fn append_marker(
+    pub(crate) fn append_marker(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -71,7 +71,7 @@ impl ReplicaManager {
     }
 
     /// The results of markers since the last call.
-    pub(in crate::engine) fn take_marker_results(&mut self) -> Vec<(MarkerId, ErrorCode)> {
+    pub(crate) fn take_marker_results(&mut self) -> Vec<(MarkerId, ErrorCode)> {
         std::mem::take(&mut self.marker_results)
     }
 }

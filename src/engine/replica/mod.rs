@@ -9,47 +9,47 @@
 //!
 //! Not here: the choice of leaders and ISRs (the controller decides), and the records (in the logs).
 
-pub(in crate::engine) mod append;
-pub(in crate::engine) mod checkpoint;
+pub(crate) mod append;
+pub(crate) mod checkpoint;
 mod cleaner;
-pub(in crate::engine) mod damaged;
-pub(in crate::engine) mod follower;
+pub(crate) mod damaged;
+pub(crate) mod follower;
 mod internal;
-pub(in crate::engine) mod isr;
-pub(in crate::engine) mod leader;
+pub(crate) mod isr;
+pub(crate) mod leader;
 mod log_dirs;
 mod maintenance;
-pub(in crate::engine) mod markers;
+pub(crate) mod markers;
 mod metadata;
 pub mod moves;
-pub(in crate::engine) mod partition;
-pub(in crate::engine) mod peer_fetch;
-pub(in crate::engine) mod purgatory;
-pub(in crate::engine) mod rejected_batches;
+pub(crate) mod partition;
+pub(crate) mod peer_fetch;
+pub(crate) mod purgatory;
+pub(crate) mod rejected_batches;
 mod replica_map;
-pub(in crate::engine) mod session;
+pub(crate) mod session;
 mod snapshot;
 mod throttle;
 mod timers;
-pub(in crate::engine) mod verification;
+pub(crate) mod verification;
 mod watermark;
 
 #[cfg(test)]
 mod tests;
 
-use crate::engine::api::{ReplicaApi, RequestContext};
-use crate::engine::config::{ClusterConfig, TopicConfig};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::data_loss::StoreLosses;
-use crate::engine::io::{Ctx, LogInfo, ReadError, Wake};
-use crate::engine::log::PartitionLog;
-use crate::engine::observe::EventKind;
-use crate::engine::rpc::{Rpc, RpcResult};
-use crate::engine::time::Instant;
-use crate::engine::txn::markers::MarkerId;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, ConnectionId, LeaderHint, LogId, PartitionId, TopicId};
+use crate::api::{ReplicaApi, RequestContext};
+use crate::config::{ClusterConfig, TopicConfig};
+use crate::controller::image::MetadataImage;
+use crate::data_loss::StoreLosses;
+use crate::io::{Ctx, LogInfo, ReadError, Wake};
+use crate::log::PartitionLog;
+use crate::observe::EventKind;
+use crate::rpc::{Rpc, RpcResult};
+use crate::time::Instant;
+use crate::txn::markers::MarkerId;
 use kafka_protocol::messages::TopicName;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, LeaderHint, LogId, PartitionId, TopicId};
 use leader::IsrContext;
 use partition::Replica;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -83,7 +83,7 @@ pub struct ReplicaManager {
     partitions: replica_map::ReplicaMap,
     dirs: log_dirs::LogDirs,
     /// The replicas that move to another log directory.
-    pub(in crate::engine) moves: moves::LogDirMoves,
+    pub(crate) moves: moves::LogDirMoves,
     backlog: metadata::MetadataBacklog,
     /// The applied metadata has this broker's latest registration.
     is_current: bool,
@@ -102,7 +102,7 @@ pub struct ReplicaManager {
     purgatory: purgatory::Purgatory,
     rejected: rejected_batches::RejectedBatches,
     /// Replicas that have lost records.
-    pub(in crate::engine) damages: damaged::DamageTracker,
+    pub(crate) damages: damaged::DamageTracker,
     isr_changes: isr::AlterPartitionManager,
     checkpoint: checkpoint::HighWatermarkCheckpoint,
     /// Partitions of internal topics with changes that their coordinator does not know yet.
@@ -118,7 +118,7 @@ pub struct ReplicaManager {
 
 /// Which replica may answer a request about a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum ReplicaAccess {
+pub(crate) enum ReplicaAccess {
     /// Only its leader.
     Leader,
     AnyReplica,
@@ -150,7 +150,7 @@ impl ReplicaManager {
     }
 
     /// Handles a client's request about replicas.
-    pub(in crate::engine) fn handle_request<R: ReplicaApi>(
+    pub(crate) fn handle_request<R: ReplicaApi>(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
@@ -162,7 +162,7 @@ impl ReplicaManager {
     }
 
     /// Lets a request change replicas, and then handles the consequences: responses, requests to other brokers, timers.
-    pub(in crate::engine) fn run_step(
+    pub(crate) fn run_step(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut Rpc,
@@ -328,7 +328,7 @@ impl ReplicaManager {
     }
 
     /// A step wrote to a replica's log, which has to learn when that is safe.
-    pub(in crate::engine) fn record_write(&mut self, cx: &Ctx, id: PartitionId) {
+    pub(crate) fn record_write(&mut self, cx: &Ctx, id: PartitionId) {
         let seq = cx.persist_seq();
         if let Some(replica) = self.partitions.get_mut(&id)
             && replica.last_write_seq != seq
@@ -340,7 +340,7 @@ impl ReplicaManager {
     }
 
     /// The store could not read a log. If a part of it is damaged, this replica leaves the ISR; otherwise the broker stops.
-    pub(in crate::engine) fn on_read_error(cx: &mut Ctx, error: &ReadError) -> ErrorCode {
+    pub(crate) fn on_read_error(cx: &mut Ctx, error: &ReadError) -> ErrorCode {
         match error.damaged {
             Some(_) => cx.record_damage(error.clone()),
             None => cx.emit(EventKind::StorageFailed { reason: error.to_string() }),
@@ -354,7 +354,7 @@ impl ReplicaManager {
     /// # Errors
     /// `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `FENCED_LEADER_EPOCH` or `UNKNOWN_LEADER_EPOCH`; `KAFKA_STORAGE_ERROR` of a
     /// follower that lacks records.
-    pub(in crate::engine) fn find_replica(
+    pub(crate) fn find_replica(
         &self,
         env: &ReplicaEnv,
         id: PartitionId,
@@ -377,7 +377,7 @@ impl ReplicaManager {
     }
 
     /// Forgets all producers, for the mutant that does not rebuild them.
-    pub(in crate::engine) fn clear_producers(&mut self) {
+    pub(crate) fn clear_producers(&mut self) {
         self.partitions.iter_mut().for_each(|(_, replica)| replica.log.clear_producers());
     }
 
@@ -387,21 +387,21 @@ impl ReplicaManager {
     }
 
     /// A replica, if it leads its partition.
-    pub(in crate::engine) fn leader_replica(&self, id: PartitionId) -> Option<&Replica> {
+    pub(crate) fn leader_replica(&self, id: PartitionId) -> Option<&Replica> {
         self.partitions.get(&id).filter(|replica| self.is_current && replica.is_leader())
     }
 
     /// A replica, to change it.
-    pub(in crate::engine) fn replica_mut(&mut self, id: PartitionId) -> Option<&mut Replica> {
+    pub(crate) fn replica_mut(&mut self, id: PartitionId) -> Option<&mut Replica> {
         self.partitions.get_mut(&id)
     }
 
-    pub(in crate::engine) fn iter(&self) -> impl Iterator<Item = (PartitionId, &Replica)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (PartitionId, &Replica)> {
         self.partitions.iter().map(|(id, replica)| (*id, replica))
     }
 
     /// A client's fetch session.
-    pub(in crate::engine) fn client_session(&mut self, id: i32) -> Option<&mut session::FetchSession> {
+    pub(crate) fn client_session(&mut self, id: i32) -> Option<&mut session::FetchSession> {
         self.clients.session_mut(id)
     }
 
@@ -412,7 +412,7 @@ impl ReplicaManager {
     }
 
     /// Counts bytes of sent records.
-    pub(in crate::engine) fn count_bytes_out(&mut self, bytes: usize) {
+    pub(crate) fn count_bytes_out(&mut self, bytes: usize) {
         self.bytes_out += u64::try_from(bytes).expect("a size fits 64 bits");
     }
 
@@ -432,11 +432,7 @@ impl ReplicaManager {
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_ID` or `UNKNOWN_TOPIC_OR_PARTITION`.
-pub(in crate::engine) fn resolve_topic(
-    image: &MetadataImage,
-    name: &TopicName,
-    id: uuid::Uuid,
-) -> Result<TopicId, ErrorCode> {
+pub(crate) fn resolve_topic(image: &MetadataImage, name: &TopicName, id: uuid::Uuid) -> Result<TopicId, ErrorCode> {
     let id = TopicId(id);
     if id.is_none() {
         return image.topic_ids.get(name.as_str()).copied().ok_or(ErrorCode::UnknownTopicOrPartition);
@@ -446,6 +442,6 @@ pub(in crate::engine) fn resolve_topic(
 
 /// The leader of a partition, for an error after which a client would ask for it (KIP-951); `None` if the metadata does
 /// not have the partition.
-pub(in crate::engine) fn leader_hint(image: &MetadataImage, id: PartitionId) -> Option<LeaderHint> {
+pub(crate) fn leader_hint(image: &MetadataImage, id: PartitionId) -> Option<LeaderHint> {
     image.partition(id).map(|state| LeaderHint { broker: state.leader, epoch: state.leader_epoch })
 }

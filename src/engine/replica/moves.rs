@@ -14,15 +14,15 @@
 
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::controller::configs::broker_value;
-use crate::engine::io::{Ctx, DIR_META_PREFIX, LogInfo, LogRead, ReadError, StorageOp};
-use crate::engine::log::PartitionLog;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::engine::time::Instant;
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::ids::{LogDir, LogId, PartitionId};
+use crate::controller::configs::broker_value;
+use crate::io::{Ctx, DIR_META_PREFIX, LogInfo, LogRead, ReadError, StorageOp};
+use crate::log::PartitionLog;
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use crate::time::Instant;
 use bytes::Bytes;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::{LogDir, LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, ControlFlow};
 
@@ -43,7 +43,7 @@ const BLOCKED_PAUSE_MS: u64 = 100;
 
 /// A future log.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::engine) struct FutureLog {
+pub(crate) struct FutureLog {
     pub log: LogId,
     /// Its first offset and its end; `None` before the first step.
     range: Option<(i64, i64)>,
@@ -139,7 +139,7 @@ enum CopyProgress {
 
 /// The moves of a broker's replicas.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct LogDirMoves {
+pub(crate) struct LogDirMoves {
     futures: BTreeMap<PartitionId, FutureLog>,
     /// The partition that was copied last: each gets its turn.
     last: Option<PartitionId>,
@@ -220,7 +220,7 @@ impl ReplicaManager {
     }
 
     /// Starts, changes or cancels the move of a replica (`ReplicaManager.alterReplicaLogDirs`).
-    pub(in crate::engine) fn move_to_dir(&mut self, cx: &mut Ctx, id: PartitionId, dir: LogDir) {
+    pub(crate) fn move_to_dir(&mut self, cx: &mut Ctx, id: PartitionId, dir: LogDir) {
         if self.moves.futures.get(&id).is_some_and(|future| future.log.dir() != dir) {
             self.cancel_move(cx, id);
         }
@@ -236,7 +236,7 @@ impl ReplicaManager {
     }
 
     /// Chooses the directory of a replica that this broker does not have yet.
-    pub(in crate::engine) fn prefer_dir(&mut self, id: PartitionId, dir: LogDir) {
+    pub(crate) fn prefer_dir(&mut self, id: PartitionId, dir: LogDir) {
         self.moves.preferred.insert(id, dir);
     }
 

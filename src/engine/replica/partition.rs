@@ -8,17 +8,17 @@ use super::leader::LeaderState;
 use super::maintenance::LogDeadlines;
 use super::session::PartitionWatcher;
 use super::verification::VerificationGuards;
-use crate::engine::config::TopicConfig;
-use crate::engine::controller::topics::is_internal;
-use crate::engine::log::PartitionLog;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::config::TopicConfig;
+use crate::controller::topics::is_internal;
+use crate::log::PartitionLog;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The role of a replica.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum Role {
+pub(crate) enum Role {
     /// Nothing is known of its partition yet.
     Idle,
     /// It follows [`Replica::leader`].
@@ -28,7 +28,7 @@ pub(in crate::engine) enum Role {
 
 /// One replica on this broker.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct Replica {
+pub(crate) struct Replica {
     /// Its records.
     pub log: PartitionLog,
     /// The topic's name.

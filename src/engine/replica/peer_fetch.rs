@@ -8,13 +8,13 @@
 
 use super::timers::ReplicaTimer;
 use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, leader_hint};
-use crate::engine::io::{Ctx, LogRead};
-use crate::engine::mutant::Mutant;
-use crate::engine::rpc::Rpc;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, EpochEnd, PartitionId};
-use crate::protocol::peer::{
+use crate::io::{Ctx, LogRead};
+use crate::mutant::Mutant;
+use crate::rpc::Rpc;
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
+use kafkarium_protocol::peer::{
     PeerResponse, ReplicaFetchPartition, ReplicaFetchRequest, ReplicaFetchResponse, ReplicaFetchResult,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ struct ParkedFetch {
 
 /// The session of one follower.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct FollowerSession {
+pub(crate) struct FollowerSession {
     id: i32,
     next_epoch: i32,
     broker_epoch: i64,
@@ -384,7 +384,7 @@ impl ReplicaManager {
     }
 
     /// A log start has moved. A leader notifies its followers, whose next positions confirm that theirs has too. A follower notifies its leader.
-    pub(in crate::engine) fn notify_log_start(&mut self, cx: &Ctx, id: PartitionId) {
+    pub(crate) fn notify_log_start(&mut self, cx: &Ctx, id: PartitionId) {
         let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.as_leader()) else {
             if !cx.has_mutant(Mutant::OwnStartNotTold) {
                 self.report_log_start(id);
@@ -538,7 +538,7 @@ impl ReplicaManager {
     }
 
     /// A consumer is sent to a follower, which needs the high watermark soon.
-    pub(in crate::engine) fn record_follower_reader(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
+    pub(crate) fn record_follower_reader(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let high_watermark = replica.high_watermark;
         let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));

@@ -8,21 +8,21 @@
 use super::leader::{LeaderState, OffsetWait};
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager, leader_hint};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::{Ctx, Effect, RequestToken};
-use crate::engine::time::Instant;
-use crate::engine::txn::markers::MarkerId;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{ConnectionId, LeaderHint, PartitionId};
+use crate::controller::image::MetadataImage;
+use crate::io::{Ctx, Effect, RequestToken};
+use crate::time::Instant;
+use crate::txn::markers::MarkerId;
 use kafka_protocol::messages::produce_response::{LeaderIdAndEpoch, NodeEndpoint};
 use kafka_protocol::messages::{BrokerId as WireBroker, DeleteRecordsResponse, ProduceResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{ConnectionId, LeaderHint, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The response to a parked request, filled in as its partitions are done.
 #[derive(Debug, Clone, PartialEq)]
-pub(in crate::engine) enum PendingResponse {
+pub(crate) enum PendingResponse {
     Produce(ProduceResponse),
     DeleteRecords(DeleteRecordsResponse),
     /// A marker of a transaction, which no client waits for.
@@ -34,7 +34,7 @@ pub(in crate::engine) enum PendingResponse {
 
 /// What a partition of a request waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum WaitFor {
+pub(crate) enum WaitFor {
     /// The high watermark.
     Replicated,
     /// The leader's own disk.
@@ -45,7 +45,7 @@ pub(in crate::engine) enum WaitFor {
 
 /// One partition of a parked request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) struct ParkedPartition {
+pub(crate) struct ParkedPartition {
     /// Its place in the draft: topic and partition.
     pub at: (usize, usize),
     pub partition: PartitionId,
@@ -57,7 +57,7 @@ pub(in crate::engine) struct ParkedPartition {
 
 /// A request that waits.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct ParkedRequest {
+pub(crate) struct ParkedRequest {
     /// The client's request; `None` for a marker.
     client: Option<(RequestToken, ConnectionId)>,
     deadline: Option<Instant>,
@@ -68,7 +68,7 @@ pub(in crate::engine) struct ParkedRequest {
 
 /// All requests that wait.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct Purgatory {
+pub(crate) struct Purgatory {
     parked: BTreeMap<u64, ParkedRequest>,
     by_connection: BTreeSet<(ConnectionId, u64)>,
     last: u64,
@@ -115,7 +115,7 @@ impl LeaderState {
 
 impl ReplicaManager {
     /// Parks a request until each of its partitions is done. Without partitions, it responds at once.
-    pub(in crate::engine) fn park(
+    pub(crate) fn park(
         &mut self,
         cx: &mut Ctx,
         token: RequestToken,
@@ -128,7 +128,7 @@ impl ReplicaManager {
     }
 
     /// The same, with or without a client.
-    pub(in crate::engine) fn park_for(
+    pub(crate) fn park_for(
         &mut self,
         cx: &mut Ctx,
         client: Option<(RequestToken, ConnectionId)>,
@@ -159,7 +159,7 @@ impl ReplicaManager {
     }
 
     /// One partition of a parked request is done; its wait was removed from the leader's.
-    pub(in crate::engine) fn finish_wait(
+    pub(crate) fn finish_wait(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -241,7 +241,7 @@ impl ReplicaManager {
 }
 
 /// Writes an error (or none) into a draft, with the leader if the client would have to ask for it.
-pub(in crate::engine) fn set_error(
+pub(crate) fn set_error(
     pending: &mut PendingResponse,
     at: (usize, usize),
     error: ErrorCode,

@@ -10,10 +10,10 @@
 //! retriable error it simply sends both again, in order. Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER for the second one,
 //! or, for an unknown producer, accepts it before the first.
 
-use crate::engine::time::Instant;
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::time::Instant;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 
 /// How long a refused batch is remembered, in milliseconds: longer than a producer's requests in flight are apart, shorter than a client waits after it has
@@ -32,7 +32,7 @@ struct RejectedBatch {
 
 /// The batches that a leader has recently rejected with a retriable error, by partition and producer id.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct RejectedBatches {
+pub(crate) struct RejectedBatches {
     batches: BTreeMap<(PartitionId, i64), RejectedBatch>,
 }
 
@@ -44,19 +44,14 @@ fn is_after(sequence: i32, other: i32) -> bool {
 
 impl RejectedBatches {
     /// The error of an earlier refused batch that has to come before this one.
-    pub(in crate::engine) fn earlier_error(
-        &self,
-        now: Instant,
-        id: PartitionId,
-        header: &BatchHeader,
-    ) -> Option<ErrorCode> {
+    pub(crate) fn earlier_error(&self, now: Instant, id: PartitionId, header: &BatchHeader) -> Option<ErrorCode> {
         let entry = self.batches.get(&(id, header.producer_id))?;
         let follows = entry.epoch == header.producer_epoch && is_after(header.base_sequence, entry.sequence);
         (follows && now < entry.until).then_some(entry.code)
     }
 
     /// A batch was refused with a retriable error.
-    pub(in crate::engine) fn record(&mut self, now: Instant, id: PartitionId, header: &BatchHeader, code: ErrorCode) {
+    pub(crate) fn record(&mut self, now: Instant, id: PartitionId, header: &BatchHeader, code: ErrorCode) {
         if !header.has_producer() || self.earlier_error(now, id, header).is_some() {
             return;
         }
@@ -71,7 +66,7 @@ impl RejectedBatches {
     }
 
     /// A producer's batch was accepted.
-    pub(in crate::engine) fn on_accepted(&mut self, id: PartitionId, header: &BatchHeader) {
+    pub(crate) fn on_accepted(&mut self, id: PartitionId, header: &BatchHeader) {
         if !self.batches.is_empty() {
             self.batches.remove(&(id, header.producer_id));
         }
@@ -81,8 +76,8 @@ impl RejectedBatches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::ids::TopicId;
-    use crate::protocol::records::BatchBuilder;
+    use kafkarium_protocol::ids::TopicId;
+    use kafkarium_protocol::records::BatchBuilder;
 
     fn header(epoch: i16, sequence: i32) -> BatchHeader {
         BatchBuilder::new().producer(7, epoch, sequence).value(100, b"v").build().expect("a batch").header

@@ -1,12 +1,12 @@
 //! The replicas by partition. In tests it counts the accesses, to prove that idle partitions cost nothing.
 
 use super::partition::Replica;
-use crate::protocol::ids::PartitionId;
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 
 /// The replicas of a broker by partition. In tests it counts the accesses.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ReplicaMap {
+pub(crate) struct ReplicaMap {
     replicas: BTreeMap<PartitionId, Replica>,
     #[cfg(test)]
     accesses: std::cell::Cell<usize>,

@@ -8,15 +8,15 @@
 
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::access::image::AccessImage;
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::prng::Prng;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{ConnectionId, PartitionId};
+use crate::access::image::AccessImage;
+use crate::access::login::ClientIdentity;
+use crate::io::{Ctx, RequestToken};
+use crate::prng::Prng;
+use crate::time::Instant;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{ConnectionId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use uuid::Uuid;
@@ -26,7 +26,7 @@ const MIN_EVICTION_AGE_MS: u64 = 120_000;
 
 /// What is notified when a partition changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) enum PartitionWatcher {
+pub(crate) enum PartitionWatcher {
     /// A slot of a session.
     Session(i32, u32),
     /// A fetch without a session, while it waits.
@@ -37,7 +37,7 @@ pub(in crate::engine) enum PartitionWatcher {
 
 /// One partition that a client fetches.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct FetchSlot {
+pub(crate) struct FetchSlot {
     /// The topic's name, if the client fetches by name.
     pub topic_name: TopicName,
     /// The topic's id, if it fetches by id.
@@ -84,7 +84,7 @@ impl FetchSlot {
 
 /// The partitions that a client fetches together.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct FetchSet {
+pub(crate) struct FetchSet {
     slots: Vec<Option<FetchSlot>>,
     free: Vec<u32>,
     /// The slots whose partition may have changed.
@@ -159,7 +159,7 @@ type SlotKey = (TopicName, Uuid, i32);
 
 /// A client's session.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct FetchSession {
+pub(crate) struct FetchSession {
     /// The client that opened it, if its access is limited.
     owner: Option<Arc<ClientIdentity>>,
     /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
@@ -217,7 +217,7 @@ impl FetchSession {
 
 /// The partitions of a fetch.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum FetchSource {
+pub(crate) enum FetchSource {
     /// Those of a session: all of them, or only the changed ones.
     Session {
         /// The session.
@@ -231,7 +231,7 @@ pub(in crate::engine) enum FetchSource {
 
 /// The fields of a client's request.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct FetchParams {
+pub(crate) struct FetchParams {
     /// The version of its request.
     pub version: i16,
     /// Respond once there are this many bytes.
@@ -247,7 +247,7 @@ pub(in crate::engine) struct FetchParams {
 
 /// A fetch that waits.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct ParkedFetch {
+pub(crate) struct ParkedFetch {
     pub token: RequestToken,
     pub connection: ConnectionId,
     pub params: FetchParams,
@@ -258,7 +258,7 @@ pub(in crate::engine) struct ParkedFetch {
 
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct FetchManager {
+pub(crate) struct FetchManager {
     sessions: BTreeMap<i32, FetchSession>,
     by_last_use: BTreeSet<(Instant, i32)>,
     parked: BTreeMap<u64, ParkedFetch>,
@@ -335,7 +335,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// `FETCH_SESSION_ID_NOT_FOUND`, `INVALID_FETCH_SESSION_EPOCH` or `FETCH_SESSION_TOPIC_ID_ERROR`.
-    pub(in crate::engine) fn fetch_source(
+    pub(crate) fn fetch_source(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -441,7 +441,7 @@ impl ReplicaManager {
     }
 
     /// A partition has changed: marks it for its readers.
-    pub(in crate::engine) fn touch_readers(&mut self, id: PartitionId) {
+    pub(crate) fn touch_readers(&mut self, id: PartitionId) {
         let Some(replica) = self.partitions.get(&id) else { return };
         for reader in &replica.readers {
             match *reader {
@@ -461,7 +461,7 @@ impl ReplicaManager {
     }
 
     /// Makes a fetch wait until it is touched or times out.
-    pub(in crate::engine) fn park_fetch(&mut self, fetch: ParkedFetch) {
+    pub(crate) fn park_fetch(&mut self, fetch: ParkedFetch) {
         self.clients.last_parked += 1;
         let parked = self.clients.last_parked;
         self.timers.set(fetch.deadline, ReplicaTimer::ClientFetch(parked));

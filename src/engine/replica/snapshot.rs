@@ -2,11 +2,11 @@
 
 use super::ReplicaManager;
 use super::partition::Role;
-use crate::engine::io::{Ctx, LogRead};
-use crate::engine::observe::{
+use crate::io::{Ctx, LogRead};
+use crate::observe::{
     BatchSummary, LeaderLog, LogDetail, LogRange, ProducerDetail, ReplicaRole, ReplicaSnapshot, SnapshotScope,
 };
-use crate::protocol::ids::PartitionId;
+use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
@@ -100,7 +100,7 @@ impl ReplicaManager {
     }
 
     /// Moves a leader's log start, and notifies its followers and readers.
-    pub(in crate::engine) fn move_log_start(&mut self, cx: &mut Ctx, id: PartitionId, offset: i64) {
+    pub(crate) fn move_log_start(&mut self, cx: &mut Ctx, id: PartitionId, offset: i64) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if replica.log.trim(cx, offset) {
             self.on_log_start_moved(cx, id);

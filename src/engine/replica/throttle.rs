@@ -7,9 +7,9 @@
 
 use super::ReplicaManager;
 use super::timers::ReplicaTimer;
-use crate::engine::io::Ctx;
-use crate::engine::time::Instant;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::io::Ctx;
+use crate::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 /// When the broker may send to throttled replicas again.
 #[derive(Debug, Clone, Default)]

@@ -1,14 +1,14 @@
 //! The timers of all replicas in one ordered set, so that finding the next one does not depend on the number of
 //! partitions. An obsolete timer expires without an effect.
 
-use crate::engine::io::Wake;
-use crate::engine::time::Instant;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::io::Wake;
+use crate::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeSet;
 
 /// A timer of the replica manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::engine) enum ReplicaTimer {
+pub(crate) enum ReplicaTimer {
     /// A parked Produce or DeleteRecords has waited long enough.
     Parked(u64),
     /// A client's parked Fetch has waited long enough.
@@ -69,7 +69,7 @@ impl ReplicaTimer {
 
 /// All timers that are set.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ReplicaTimers {
+pub(crate) struct ReplicaTimers {
     set: BTreeSet<(Instant, ReplicaTimer)>,
 }
 

@@ -8,23 +8,23 @@
 
 use super::partition::Replica;
 use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
-use crate::engine::controller::record::ConfigResource;
-use crate::engine::txn::verification::VerificationRequest;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
+use crate::controller::record::ConfigResource;
+use crate::txn::verification::VerificationRequest;
 use kafka_protocol::messages::ProduceRequest;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const ENABLE_CONFIG: &str = "transaction.partition.verification.enable";
 /// From this version on Produce adds partitions to the transaction.
-pub(in crate::engine) const PRODUCE_ADDS_FROM: i16 = 12;
+pub(crate) const PRODUCE_ADDS_FROM: i16 = 12;
 
 /// Identifies one verification. The first record of a transaction is accepted only with the guard that was created
 /// before the request to its coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) struct VerificationGuard {
+pub(crate) struct VerificationGuard {
     number: u64,
     leader_epoch: i32,
     /// The client uses transaction version 2.
@@ -32,11 +32,11 @@ pub(in crate::engine) struct VerificationGuard {
 }
 
 /// The coordinators' results for partitions, with the guards from before the requests.
-pub(in crate::engine) type VerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
+pub(crate) type VerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
 
 /// The guards of a replica, by producer.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct VerificationGuards {
+pub(crate) struct VerificationGuards {
     open: BTreeMap<i64, VerificationState>,
     last: u64,
     /// Rises each time that old guards are removed.
@@ -69,7 +69,7 @@ impl VerificationGuards {
 }
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
-pub(in crate::engine) fn is_enabled(env: &ReplicaEnv) -> bool {
+pub(crate) fn is_enabled(env: &ReplicaEnv) -> bool {
     let set = env.image.config(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
     let set = set.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
     set.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
@@ -125,7 +125,7 @@ impl ReplicaManager {
     ///
     /// # Errors
     /// As [`Replica::check_verified`].
-    pub(in crate::engine) fn check_offsets_verified(
+    pub(crate) fn check_offsets_verified(
         &mut self,
         id: PartitionId,
         (producer_id, epoch): (i64, i16),
@@ -143,7 +143,7 @@ impl ReplicaManager {
     }
 
     /// The request to a coordinator that a Produce needs first, if any.
-    pub(in crate::engine) fn verification_for_produce(
+    pub(crate) fn verification_for_produce(
         &mut self,
         env: &ReplicaEnv,
         version: i16,
@@ -190,7 +190,7 @@ impl ReplicaManager {
 
     /// Renews the guards before a request is repeated, as in Kafka (`ReplicaManager.handleProduceAppend`): while the coordinator was busy, the marker of the
     /// previous transaction may have ended them. Only the next response counts, so the new guards are as safe as the old ones.
-    pub(in crate::engine) fn renew_guards(&mut self, request: &mut VerificationRequest) {
+    pub(crate) fn renew_guards(&mut self, request: &mut VerificationRequest) {
         for (_, id, guard) in &mut request.partitions {
             if let Some(replica) = self.replica_mut(*id).filter(|replica| replica.is_leader()) {
                 *guard = replica.begin_verification(request.producer, request.adds_partitions);
@@ -200,7 +200,7 @@ impl ReplicaManager {
     }
 
     /// The request to a coordinator for one partition of the offsets topic, which the group coordinator writes to.
-    pub(in crate::engine) fn verification_for_offsets(
+    pub(crate) fn verification_for_offsets(
         &mut self,
         env: &ReplicaEnv,
         id: PartitionId,

@@ -6,16 +6,16 @@
 use super::partition::Role;
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 impl ReplicaManager {
     /// Computes a leader's high watermark again: after a follower's position, a persisted write, a change of the ISR,
     /// or time.
-    pub(in crate::engine) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn raise_high_watermark(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let Role::Leader(leader) = &mut replica.role else { return };
         let rule = Self::isr_context(env, &replica.config, cx.now);
@@ -43,7 +43,7 @@ impl ReplicaManager {
 
     /// Answers the requests whose write is now on every in-sync replica, and checks that enough of these are left
     /// (`acks=all`).
-    pub(in crate::engine) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn complete_replicated_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let high_watermark = replica.high_watermark;
@@ -58,7 +58,7 @@ impl ReplicaManager {
     }
 
     /// Answers the requests that wait only for the leader's own disk (`acks=1`).
-    pub(in crate::engine) fn complete_persisted_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn complete_persisted_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let persisted = replica.log.persisted_end();
@@ -71,7 +71,7 @@ impl ReplicaManager {
     }
 
     /// Answers the requests that wait for deletions on all in-sync replicas (DeleteRecords).
-    pub(in crate::engine) fn complete_deletion_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn complete_deletion_waits(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         loop {
             let Some(replica) = self.partitions.get_mut(&id) else { return };
             let own_start = replica.log.start_offset();
@@ -110,7 +110,7 @@ impl ReplicaManager {
     }
 
     /// Sets the timer for the next check of a partition's followers, unless it is set early enough.
-    pub(in crate::engine) fn arm_lag_check(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(crate) fn arm_lag_check(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let end = replica.log.end_offset();
         let Role::Leader(leader) = &mut replica.role else { return };

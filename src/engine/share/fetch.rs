@@ -3,29 +3,27 @@
 //!
 //! Deviation from Kafka: the acknowledgements in a fetch are stored before it returns new records.
 
-use crate::engine::controller::image::BrokerImage;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::Ctx;
-use crate::engine::log::AbortedTransaction;
-use crate::engine::mutant::Mutant;
-use crate::engine::replica::{ReplicaAccess, ReplicaManager, leader_hint};
-use crate::engine::share::SharePartitionKey;
-use crate::engine::share::in_flight::{AcquireRequest, AcquiredRecords, AcquisitionLock, BatchRange};
-use crate::engine::share::leader::{
-    MemberKey, ShareFetchLimits, SharePartitionManager, ShareRequest, ShareRequestKind,
-};
-use crate::engine::share::partition::SharePartitionState;
-use crate::engine::share::settings::{ShareGroupConfig, share_group_config};
-use crate::engine::time::Instant;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::protocol::newer_versions::LOCK_TIMEOUT;
+use crate::controller::image::BrokerImage;
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::log::AbortedTransaction;
+use crate::mutant::Mutant;
+use crate::replica::{ReplicaAccess, ReplicaManager, leader_hint};
+use crate::share::SharePartitionKey;
+use crate::share::in_flight::{AcquireRequest, AcquiredRecords, AcquisitionLock, BatchRange};
+use crate::share::leader::{MemberKey, ShareFetchLimits, SharePartitionManager, ShareRequest, ShareRequestKind};
+use crate::share::partition::SharePartitionState;
+use crate::share::settings::{ShareGroupConfig, share_group_config};
+use crate::time::Instant;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::share_acknowledge_response as acknowledged;
 use kafka_protocol::messages::share_fetch_response as fetched;
 use kafka_protocol::messages::{BrokerId as WireBroker, ShareAcknowledgeResponse, ShareFetchResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_protocol::newer_versions::LOCK_TIMEOUT;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -6,9 +6,9 @@
 //! Invariants: one member at a time holds a record, and only it can acknowledge it. A finished record stays finished.
 //! An acknowledgement is valid when it is stored; until then the member holds the record.
 
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::share_state::{DeliveryState, StateBatch};
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::share_state::{DeliveryState, StateBatch};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -528,7 +528,7 @@ fn parse_ack_types(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::prng::Prng;
+    use crate::prng::Prng;
     use std::collections::BTreeSet;
 
     const PARAMS: AcknowledgeParams = AcknowledgeParams { delivery_limit: 3, renewed_until: None };

@@ -6,21 +6,21 @@
 //! Invariants: a request gets one response, unless its connection has closed. A waiting fetch is checked again when
 //! something changes that it waits for. The client's right to read a topic is checked each time a partition is used.
 
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::access::rules::Authorizer;
-use crate::engine::coordinator::{CoordinatorContext, TimerQueue};
-use crate::engine::io::{Ctx, RequestToken, Wake};
-use crate::engine::replica::{ReplicaAccess, ReplicaManager};
-use crate::engine::share::SharePartitionKey;
-use crate::engine::share::in_flight::{AcknowledgeParams, AcknowledgementBatch, InFlightRecords};
-use crate::engine::share::partition::{AckOrigin, SharePartition, SharePartitionState, to_client_error};
-use crate::engine::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
-use crate::engine::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
-use crate::engine::share::state_client::is_retriable;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{ConnectionId, PartitionId};
-use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
+use crate::access::login::ClientIdentity;
+use crate::access::rules::Authorizer;
+use crate::coordinator::{CoordinatorContext, TimerQueue};
+use crate::io::{Ctx, RequestToken, Wake};
+use crate::replica::{ReplicaAccess, ReplicaManager};
+use crate::share::SharePartitionKey;
+use crate::share::in_flight::{AcknowledgeParams, AcknowledgementBatch, InFlightRecords};
+use crate::share::partition::{AckOrigin, SharePartition, SharePartitionState, to_client_error};
+use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
+use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
+use crate::share::state_client::is_retriable;
+use crate::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{ConnectionId, PartitionId};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

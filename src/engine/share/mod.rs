@@ -11,25 +11,25 @@
 //! Invariants: an acknowledgement is answered when its coordinator has it committed. A leader in an older epoch, or one
 //! that knows an older state, cannot write.
 
-pub(in crate::engine) mod fetch;
+pub(crate) mod fetch;
 pub mod in_flight;
-pub(in crate::engine) mod leader;
-pub(in crate::engine) mod partition;
+pub(crate) mod leader;
+pub(crate) mod partition;
 pub mod record;
-pub(in crate::engine) mod session;
+pub(crate) mod session;
 pub mod settings;
 pub mod shard;
 pub mod snapshot;
-pub(in crate::engine) mod state_client;
-pub(in crate::engine) mod state_operations;
+pub(crate) mod state_client;
+pub(crate) mod state_operations;
 
 #[cfg(test)]
 mod tests;
 
-use crate::engine::coordinator::Coordinators;
-use crate::protocol::ids::{PartitionId, TopicId};
+use crate::coordinator::Coordinators;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::sync::Arc;
 use uuid::Uuid;
 

@@ -5,9 +5,9 @@
 //! meanwhile are part of the next one, and repeated or failed writes do no harm. No record is delivered before the
 //! start offset of the group is stored.
 
-use crate::engine::share::in_flight::InFlightRecords;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateResponse};
+use crate::share::in_flight::InFlightRecords;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateResponse};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -4,12 +4,12 @@
 //! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka also writes changes
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
-use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_varint};
-use crate::engine::group::record::put_legacy_string;
-use crate::engine::share::SharePartitionKey;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::share_state::{DeliveryState, StateBatch};
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_varint};
+use crate::group::record::put_legacy_string;
+use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::share_state::{DeliveryState, StateBatch};
 use uuid::Uuid;
 
 const SNAPSHOT_KEY: i16 = 0;

@@ -1,8 +1,8 @@
 //! Share sessions: the partitions that a member reads from a broker, so that it need not name them in every request
 //! (Kafka's `ShareSession`). A session ends with its connection, which releases the member's records.
 
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{ConnectionId, PartitionId};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{ConnectionId, PartitionId};
 use std::collections::BTreeSet;
 
 /// The epoch that starts a session.

@@ -1,8 +1,8 @@
 //! The settings of a share group: its own, else the brokers' (`GroupConfigManager`, `ShareGroupConfig`).
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::ConfigResource;
+use crate::config::ClusterConfig;
+use crate::controller::image::MetadataImage;
+use crate::controller::record::ConfigResource;
 
 /// The interval between a member's heartbeats, in milliseconds.
 pub const HEARTBEAT_INTERVAL_CONFIG: &str = "share.heartbeat.interval.ms";

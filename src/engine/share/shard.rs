@@ -5,18 +5,18 @@
 //! committed, including the writes of an earlier coordinator. The epochs of a share partition only rise. A partition
 //! has no state unless the metadata of its coordinator had the partition when the state began.
 
-use crate::engine::coordinator::deferred_response::map_write_error;
-use crate::engine::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::share::record::{ShareState, ShareStateRecord, merge_state_batches};
-use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
-use crate::engine::time::Instant;
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::protocol::records::{self, BatchBuilder};
-use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
+use crate::coordinator::deferred_response::map_write_error;
+use crate::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::share::record::{ShareState, ShareStateRecord, merge_state_batches};
+use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
+use crate::time::Instant;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::records::{self, BatchBuilder};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use std::collections::BTreeMap;
 
 /// The source of a request to a coordinator.
@@ -54,7 +54,7 @@ pub struct ShareCoordinatorShard {
 
 impl ShareCoordinators {
     /// Handles a request about a share partition. [`ShareStateResponses`] gets the response, at once or after the commit.
-    pub(in crate::engine) fn operation(
+    pub(crate) fn operation(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -156,7 +156,7 @@ impl ShareCoordinatorShard {
     }
 
     /// Removes the states of deleted topics.
-    pub(in crate::engine) fn remove_deleted_topics(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
+    pub(crate) fn remove_deleted_topics(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let is_deleted = |key: &&SharePartitionKey| !context.env.image.topics.contains_key(&key.partition.topic);
         let tombstones: Vec<ShareStateRecord> = self
             .states

@@ -1,13 +1,13 @@
 //! The state of the records that share groups read, for people.
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::share::in_flight::RecordState;
-use crate::engine::share::leader::SharePartitionManager;
-use crate::engine::share::partition::SharePartitionState;
-use crate::engine::share::settings::share_group_config;
-use crate::engine::time::Instant;
-use crate::protocol::ids::PartitionId;
+use crate::config::ClusterConfig;
+use crate::controller::image::MetadataImage;
+use crate::share::in_flight::RecordState;
+use crate::share::leader::SharePartitionManager;
+use crate::share::partition::SharePartitionState;
+use crate::share::settings::share_group_config;
+use crate::time::Instant;
+use kafkarium_protocol::ids::PartitionId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -71,7 +71,7 @@ impl SharePartitionManager {
     pub fn snapshot(&self, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<SharePartitionSnapshot> {
         let open = self.partitions.iter().filter(|(_, partition)| partition.phase == SharePartitionState::Active);
         open.map(|(key, partition)| {
-            let to_range = |(first, of): (i64, &crate::engine::share::in_flight::OffsetRange)| {
+            let to_range = |(first, of): (i64, &crate::share::in_flight::OffsetRange)| {
                 let (state, lock) = match &of.state {
                     RecordState::Available => (ShareRecordState::Available, None),
                     RecordState::Acquired(lock) | RecordState::Acknowledging { lock, .. } => {

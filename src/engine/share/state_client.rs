@@ -4,20 +4,20 @@
 //! Invariant: a request gets one response. While a partition of `__share_group_state` has no coordinator, or one that
 //! is loading, the request is repeated for some time.
 
-use crate::engine::broker::Broker;
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::rpc::{Rpc, RpcPurpose};
-use crate::engine::share::leader::SharePartitionManager;
-use crate::engine::share::shard::{AddressedResponse, StateRequester};
-use crate::engine::share::state_operations::PendingOperations;
-use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
-use crate::engine::time::Instant;
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::RequestHeader;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::{PeerRequest, PeerResponse};
-use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
+use crate::broker::Broker;
+use crate::coordinator::CoordinatorContext;
+use crate::io::{Ctx, Wake};
+use crate::rpc::{Rpc, RpcPurpose};
+use crate::share::leader::SharePartitionManager;
+use crate::share::shard::{AddressedResponse, StateRequester};
+use crate::share::state_operations::PendingOperations;
+use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
+use crate::time::Instant;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::RequestHeader;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
+use kafkarium_protocol::share_state::{ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The pause before a failed request is repeated, in milliseconds.
@@ -27,7 +27,7 @@ const RETRY_TIMEOUT_MS: u64 = 10_000;
 
 /// The part of this broker that waits for the response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum ShareStateCaller {
+pub(crate) enum ShareStateCaller {
     /// The leader of the partition.
     Leader,
     /// A piece of share work, and the index in it.
@@ -43,7 +43,7 @@ struct PendingStateRequest {
 
 /// All requests without a final response.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ShareStateClient {
+pub(crate) struct ShareStateClient {
     calls: BTreeMap<u64, PendingStateRequest>,
     last: u64,
     retries: BTreeSet<(Instant, u64)>,
@@ -70,7 +70,7 @@ pub(super) fn is_retriable(error: ErrorCode) -> bool {
 
 impl Broker {
     /// Calls the leader of share partitions.
-    pub(in crate::engine) fn with_shares<R>(
+    pub(crate) fn with_shares<R>(
         &mut self,
         cx: &mut Ctx,
         act: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -82,7 +82,7 @@ impl Broker {
     }
 
     /// Calls the coordinators of share partitions.
-    pub(in crate::engine) fn with_share_states<R>(
+    pub(crate) fn with_share_states<R>(
         &mut self,
         cx: &mut Ctx,
         act: impl FnOnce(&mut ShareCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
@@ -94,7 +94,7 @@ impl Broker {
     }
 
     /// Another broker sends a request to a coordinator on this one.
-    pub(in crate::engine) fn on_share_state_request(
+    pub(crate) fn on_share_state_request(
         &mut self,
         cx: &mut Ctx,
         requester: StateRequester,
@@ -139,12 +139,7 @@ impl Broker {
     }
 
     /// Handles another broker's response; `None` if there was none.
-    pub(in crate::engine) fn on_share_state_peer_response(
-        &mut self,
-        cx: &mut Ctx,
-        number: u64,
-        response: Option<PeerResponse>,
-    ) {
+    pub(crate) fn on_share_state_peer_response(&mut self, cx: &mut Ctx, number: u64, response: Option<PeerResponse>) {
         let response = match response {
             Some(PeerResponse::ShareState(response)) => Some(response),
             _ => None,
@@ -171,7 +166,7 @@ impl Broker {
 
     /// Ends each step of a broker: notifies the leaders of share partitions of changes, and sends requests and
     /// responses. False if there was nothing to do.
-    pub(in crate::engine) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
+    pub(crate) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
         let changed = self.replicas.take_share_changes();
         if !changed.is_empty() {
             self.with_shares(cx, |shares, cx, context| shares.on_partitions_changed(cx, context, &changed));
@@ -199,7 +194,7 @@ impl Broker {
     }
 
     /// Handles expired timers.
-    pub(in crate::engine) fn wake_shares(&mut self, cx: &mut Ctx) {
+    pub(crate) fn wake_shares(&mut self, cx: &mut Ctx) {
         if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
             self.with_shares(cx, |shares, cx, context| shares.on_wake(cx, context));
         }

@@ -1,16 +1,16 @@
 //! Work that needs responses of several share coordinators: states that a group coordinator creates or deletes, and
 //! requests of clients about them.
 
-use crate::engine::api::share_group_offsets::{self, GroupToDescribe};
-use crate::engine::api::share_group_state;
-use crate::engine::broker::Broker;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::share::state_client::ShareStateCaller;
-use crate::protocol::api::ApiKey;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::share_state::{ShareStateRequest, ShareStateResponse};
+use crate::api::share_group_offsets::{self, GroupToDescribe};
+use crate::api::share_group_state;
+use crate::broker::Broker;
+use crate::io::{Ctx, RequestToken};
+use crate::share::state_client::ShareStateCaller;
 use kafka_protocol::messages::{AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponse};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::share_state::{ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -50,18 +50,14 @@ struct PendingOperation {
 
 /// All operations on share states that are in progress.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct PendingOperations {
+pub(crate) struct PendingOperations {
     operations: BTreeMap<u64, PendingOperation>,
     last: u64,
 }
 
 impl Broker {
     /// Sends all requests of an operation.
-    pub(in crate::engine) fn begin_share_operation(
-        &mut self,
-        cx: &mut Ctx,
-        ShareOperation { kind, requests }: ShareOperation,
-    ) {
+    pub(crate) fn begin_share_operation(&mut self, cx: &mut Ctx, ShareOperation { kind, requests }: ShareOperation) {
         if requests.is_empty() {
             return self.end_share_operation(cx, kind, Vec::new());
         }
@@ -77,12 +73,7 @@ impl Broker {
     }
 
     /// Ends an operation that has not begun, as if each request had got this error.
-    pub(in crate::engine) fn fail_share_operation(
-        &mut self,
-        cx: &mut Ctx,
-        operation: ShareOperation,
-        error: ErrorCode,
-    ) {
+    pub(crate) fn fail_share_operation(&mut self, cx: &mut Ctx, operation: ShareOperation, error: ErrorCode) {
         let fail = |request: ShareStateRequest| {
             let response = ShareStateResponse::from_error(request.api_name(), error);
             (request, response)
@@ -166,9 +157,9 @@ impl Broker {
         cx: &mut Ctx,
         group: &str,
         act: impl FnOnce(
-            &mut crate::engine::group::shard::GroupShard,
+            &mut crate::group::shard::GroupShard,
             &mut Ctx,
-            &mut crate::engine::coordinator::CoordinatorContext,
+            &mut crate::coordinator::CoordinatorContext,
             &Arc<str>,
         ) -> R,
     ) -> Result<R, ErrorCode> {

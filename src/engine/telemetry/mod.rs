@@ -5,19 +5,15 @@
 //! Deviations from Kafka: after UNKNOWN_SUBSCRIPTION_ID a client may ask again at once, as KIP-714 has it; patterns about `client_source_port` match no
 //! client.
 //!
-//! Not here: what is made of the metrics (`common/picture`).
+//! Not here: what is made of the metrics (`observer`).
 
 pub mod subscriptions;
 
-use crate::engine::api::{BrokerApi, RequestContext};
-use crate::engine::broker::Broker;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::io::Ctx;
-use crate::engine::time::Instant;
-use crate::protocol::compression::Compression;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::ConnectionId;
-use crate::protocol::telemetry::ClientMetrics;
+use crate::api::{BrokerApi, RequestContext};
+use crate::broker::Broker;
+use crate::controller::image::MetadataImage;
+use crate::io::Ctx;
+use crate::time::Instant;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::{
@@ -25,6 +21,10 @@ use kafka_protocol::messages::{
     PushTelemetryResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::compression::Compression;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_protocol::telemetry::ClientMetrics;
 use std::collections::BTreeMap;
 use subscriptions::RequestedMetrics;
 use uuid::Uuid;
@@ -70,7 +70,7 @@ impl ClientInstance {
 
 /// The clients that push metrics to this broker, with their subscriptions (KIP-714).
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct ClientMetricsManager {
+pub(crate) struct ClientMetricsManager {
     instances: BTreeMap<Uuid, ClientInstance>,
     /// The name and version of clients' software, by connection.
     software: BTreeMap<ConnectionId, (String, String)>,

@@ -4,11 +4,11 @@
 //! The subscription [`BUILT_IN_SUBSCRIPTION`] always exists, and requests the metrics that the console shows. Its settings can be changed
 //! like any others; with an empty list of `metrics` it requests nothing.
 
-use crate::engine::controller::config_table::{self, ConfigScope, split_list};
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::record::ConfigResource;
-use crate::engine::pattern;
-use crate::protocol::telemetry;
+use crate::controller::config_table::{self, ConfigScope, split_list};
+use crate::controller::image::MetadataImage;
+use crate::controller::record::ConfigResource;
+use crate::pattern;
+use kafkarium_protocol::telemetry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The subscription that is there from the start.

@@ -1,12 +1,12 @@
 //! Tests when clients may push their metrics, and which pushes are refused.
 
-use crate::engine::group::tests::{Cluster, text};
-use crate::engine::telemetry::subscriptions::BUILT_IN_SUBSCRIPTION;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
+use crate::group::tests::{Cluster, text};
+use crate::telemetry::subscriptions::BUILT_IN_SUBSCRIPTION;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
 use uuid::Uuid;
 
 impl Cluster {

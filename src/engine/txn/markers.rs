@@ -4,26 +4,26 @@
 //! Invariant: each marker of a request has one result, and the response is sent when all have one. A written marker is
 //! below the high watermark, and if it ends offsets of groups, these are valid (KAFKA-17507).
 
-use crate::engine::broker::Broker;
-use crate::engine::group::OFFSETS_TOPIC;
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::replica::resolve_topic;
-use crate::engine::rpc::Rpc;
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
-use crate::protocol::records::BatchBuilder;
+use crate::broker::Broker;
+use crate::group::OFFSETS_TOPIC;
+use crate::io::{Ctx, RequestToken};
+use crate::replica::resolve_topic;
+use crate::rpc::Rpc;
 use indexmap::IndexMap;
 use kafka_protocol::messages::write_txn_markers_response as wire;
 use kafka_protocol::messages::{ProducerId, TopicName, WriteTxnMarkersResponse as WireResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
+use kafkarium_protocol::records::BatchBuilder;
 use std::collections::BTreeMap;
 
 /// The source of a request for markers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum MarkerRequester {
+pub(crate) enum MarkerRequester {
     Client(RequestToken),
     /// The coordinator on another broker.
     Peer(BrokerId, u64),
@@ -52,13 +52,13 @@ struct MarkerWrite {
 
 /// All requests for markers in progress.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct MarkerWrites {
+pub(crate) struct MarkerWrites {
     writes: BTreeMap<u64, MarkerWrite>,
     last: u64,
 }
 
 /// The control batch of a marker (`EndTransactionMarker`).
-pub(in crate::engine) fn marker_batch(marker: &TxnMarker, wall_ms: i64) -> Batch {
+pub(crate) fn marker_batch(marker: &TxnMarker, wall_ms: i64) -> Batch {
     let kind: [u8; 4] = [0, 0, 0, u8::from(marker.commits)];
     let mut value = vec![0, 0];
     value.extend(marker.coordinator_epoch.to_be_bytes());
@@ -69,12 +69,7 @@ pub(in crate::engine) fn marker_batch(marker: &TxnMarker, wall_ms: i64) -> Batch
 
 impl Broker {
     /// Writes markers. The request is answered when each has its result.
-    pub(in crate::engine) fn write_markers(
-        &mut self,
-        cx: &mut Ctx,
-        requester: MarkerRequester,
-        markers: Vec<TxnMarker>,
-    ) {
+    pub(crate) fn write_markers(&mut self, cx: &mut Ctx, requester: MarkerRequester, markers: Vec<TxnMarker>) {
         self.marker_writes.last += 1;
         let write = self.marker_writes.last;
         let results: Vec<Vec<ErrorCode>> =
@@ -111,7 +106,7 @@ impl Broker {
     }
 
     /// Stores the result of a marker.
-    pub(in crate::engine) fn on_marker_result(&mut self, cx: &mut Ctx, marker_id: MarkerId, error: ErrorCode) {
+    pub(crate) fn on_marker_result(&mut self, cx: &mut Ctx, marker_id: MarkerId, error: ErrorCode) {
         let Some(write) = self.marker_writes.writes.get_mut(&marker_id.write) else { return };
         write.results[marker_id.marker][marker_id.partition] = error;
         write.left -= 1;

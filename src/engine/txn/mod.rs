@@ -8,25 +8,25 @@
 //! Not here: transactions in the log of a partition (`log/transactions.rs`), offsets in transactions (`group/`), and external two-phase commit
 //! (KIP-939).
 
-pub(in crate::engine) mod markers;
+pub(crate) mod markers;
 pub mod metadata;
 mod outgoing;
 pub mod record;
 pub mod requests;
-pub(in crate::engine) mod responses;
+pub(crate) mod responses;
 pub mod shard;
 pub mod snapshot;
-pub(in crate::engine) mod verification;
+pub(crate) mod verification;
 
 #[cfg(test)]
-pub(in crate::engine) mod tests;
+pub(crate) mod tests;
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::coordinator::{CoordinatorContext, Coordinators, DeferredResponse};
-use crate::engine::io::{Ctx, RequestToken};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-pub(in crate::engine) use requests::{AddPartitionsResult, AddRequester, TxnMessage};
+use crate::controller::image::MetadataImage;
+use crate::coordinator::{CoordinatorContext, Coordinators, DeferredResponse};
+use crate::io::{Ctx, RequestToken};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+pub(crate) use requests::{AddPartitionsResult, AddRequester, TxnMessage};
 use shard::TransactionShard;
 
 /// The topic with the state of transactional ids.
@@ -61,7 +61,7 @@ pub fn coordinator_of(image: &MetadataImage, id: &str) -> Option<BrokerId> {
 
 impl TransactionCoordinators {
     /// Handles the response to a request for markers; `None` if there was none.
-    pub(in crate::engine) fn on_marker_results(
+    pub(crate) fn on_marker_results(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,

@@ -1,16 +1,16 @@
 //! The requests of transaction coordinators to other brokers, and the responses.
 
-use crate::engine::broker::Broker;
-use crate::engine::io::Ctx;
-use crate::engine::rpc::{Rpc, RpcPurpose};
-use crate::engine::txn::markers::MarkerRequester;
-use crate::engine::txn::{AddPartitionsResult, AddRequester, TxnMessage};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::peer::{AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest};
+use crate::broker::Broker;
+use crate::io::Ctx;
+use crate::rpc::{Rpc, RpcPurpose};
+use crate::txn::markers::MarkerRequester;
+use crate::txn::{AddPartitionsResult, AddRequester, TxnMessage};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::peer::{AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest};
 
 impl Broker {
     /// Sends the requests of coordinators, and passes on the results of markers. False if there were none.
-    pub(in crate::engine) fn send_transaction_messages(&mut self, cx: &mut Ctx) -> bool {
+    pub(crate) fn send_transaction_messages(&mut self, cx: &mut Ctx) -> bool {
         let mut results = self.replicas.take_marker_results();
         results.append(&mut self.groups.shared.marker_results);
         for (marker_id, error) in &results {
@@ -44,7 +44,7 @@ impl Broker {
         };
         match requester {
             AddRequester::Client(token, version) => {
-                let response = crate::engine::api::add_partitions_to_txn::build_response(version, results);
+                let response = crate::api::add_partitions_to_txn::build_response(version, results);
                 cx.respond(token, response);
             }
             AddRequester::Peer(broker, correlation_id) => {
@@ -56,7 +56,7 @@ impl Broker {
     }
 
     /// Handles another broker's response to a coordinator's markers; `None` if there was none.
-    pub(in crate::engine) fn on_markers_response(&mut self, cx: &mut Ctx, number: u64, reply: Option<PeerResponse>) {
+    pub(crate) fn on_markers_response(&mut self, cx: &mut Ctx, number: u64, reply: Option<PeerResponse>) {
         let results = match reply {
             Some(PeerResponse::WriteTxnMarkers(response)) => Some(response.results),
             _ => None,
@@ -65,12 +65,7 @@ impl Broker {
     }
 
     /// Handles a coordinator's response to a leader's verification request; `None` if there was none.
-    pub(in crate::engine) fn on_verification_response(
-        &mut self,
-        cx: &mut Ctx,
-        number: u64,
-        reply: Option<PeerResponse>,
-    ) {
+    pub(crate) fn on_verification_response(&mut self, cx: &mut Ctx, number: u64, reply: Option<PeerResponse>) {
         let results = match reply {
             Some(PeerResponse::AddPartitionsToTxn(response)) => Some(response.results),
             _ => None,

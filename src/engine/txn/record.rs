@@ -4,8 +4,8 @@
 //! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do); both versions are
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
-use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
-use crate::engine::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

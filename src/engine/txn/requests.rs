@@ -1,17 +1,17 @@
 //! The shared state of a broker's transaction coordinators: AddPartitionsToTxn requests for several of them, and their
 //! outgoing requests.
 
-use crate::engine::io::RequestToken;
-use crate::engine::txn::metadata::TopicPartition;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::TxnMarker;
+use crate::io::RequestToken;
+use crate::txn::metadata::TopicPartition;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::TxnMarker;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A part of an AddPartitionsToTxn that is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) struct CompletedAdd {
+pub(crate) struct CompletedAdd {
     pub request: u64,
     /// Which of its transactions.
     pub index: usize,
@@ -20,7 +20,7 @@ pub(in crate::engine) struct CompletedAdd {
 
 /// The origin of a request to add partitions to transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::engine) enum AddRequester {
+pub(crate) enum AddRequester {
     /// A client, in a version of the API.
     Client(RequestToken, i16),
     /// Another broker.
@@ -31,7 +31,7 @@ pub(in crate::engine) enum AddRequester {
 
 /// The partitions of one transaction in an AddPartitionsToTxn, with their results.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct AddPartitionsResult {
+pub(crate) struct AddPartitionsResult {
     /// The transactional id.
     pub id: Arc<str>,
     pub results: Vec<(TopicPartition, ErrorCode)>,
@@ -39,7 +39,7 @@ pub(in crate::engine) struct AddPartitionsResult {
 
 /// A message from a coordinator.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum TxnMessage {
+pub(crate) enum TxnMessage {
     /// Markers for a broker; the response has this number.
     Markers {
         /// The broker that leads the partitions.
@@ -97,7 +97,7 @@ impl TransactionRequests {
     }
 
     /// Registers an AddPartitionsToTxn and returns its number. It is done with its last transaction.
-    pub(in crate::engine) fn begin_add(&mut self, requester: AddRequester, results: Vec<AddPartitionsResult>) -> u64 {
+    pub(crate) fn begin_add(&mut self, requester: AddRequester, results: Vec<AddPartitionsResult>) -> u64 {
         self.last += 1;
         let left = results.len();
         self.adds.insert(self.last, PendingAdd { requester, results, left });
@@ -108,7 +108,7 @@ impl TransactionRequests {
     }
 
     /// The partitions of one transaction each have a result of their own.
-    pub(in crate::engine) fn set_add_results(
+    pub(crate) fn set_add_results(
         &mut self,
         request: u64,
         index: usize,
@@ -139,7 +139,7 @@ impl TransactionRequests {
     }
 
     /// Removes and returns the coordinators' messages.
-    pub(in crate::engine) fn take_outgoing(&mut self) -> Vec<TxnMessage> {
+    pub(crate) fn take_outgoing(&mut self) -> Vec<TxnMessage> {
         std::mem::take(&mut self.outgoing)
     }
 }

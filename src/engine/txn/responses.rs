@@ -2,9 +2,9 @@
 //!
 //! Clients that do not know PRODUCER_FENCED get INVALID_PRODUCER_EPOCH (KIP-588; `KafkaApis`).
 
-use crate::engine::coordinator::SetError;
-use crate::protocol::error::ErrorCode;
+use crate::coordinator::SetError;
 use kafka_protocol::messages::{AddOffsetsToTxnResponse, EndTxnResponse, InitProducerIdResponse, ProducerId};
+use kafkarium_protocol::error::ErrorCode;
 
 /// The first versions whose clients know PRODUCER_FENCED.
 const INIT_FENCED_FROM: i16 = 4;

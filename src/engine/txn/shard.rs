@@ -7,21 +7,21 @@
 //! - Markers are sent only when the end of a transaction is committed, and it is complete only when all are written. A
 //!   new coordinator continues from the state in the log.
 
-use crate::engine::coordinator::deferred_response::map_write_error;
-use crate::engine::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
-use crate::engine::io::Ctx;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::{EventKind, TransactionEvent};
-use crate::engine::time::Instant;
-use crate::engine::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
-use crate::engine::txn::record::TransactionRecord;
-use crate::engine::txn::requests::{CompletedAdd, TransactionRequests};
-use crate::engine::txn::{AfterCommit, TRANSACTIONS_TOPIC};
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
-use crate::protocol::peer::TxnMarker;
-use crate::protocol::records::{self, BatchBuilder};
+use crate::coordinator::deferred_response::map_write_error;
+use crate::coordinator::{Coordinator, CoordinatorContext, CoordinatorPartition};
+use crate::io::Ctx;
+use crate::mutant::Mutant;
+use crate::observe::{EventKind, TransactionEvent};
+use crate::time::Instant;
+use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
+use crate::txn::record::TransactionRecord;
+use crate::txn::requests::{CompletedAdd, TransactionRequests};
+use crate::txn::{AfterCommit, TRANSACTIONS_TOPIC};
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::peer::TxnMarker;
+use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -122,7 +122,7 @@ impl TransactionShard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS` while the last decision is not committed.
-    pub(in crate::engine) fn current_state(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
+    pub(crate) fn current_state(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
         match self.entries.get(id) {
             Some(entry) if entry.pending.is_some() => Err(ErrorCode::ConcurrentTransactions),
             Some(entry) => Ok(entry.state.as_ref()),
@@ -134,7 +134,7 @@ impl TransactionShard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS`, or `INVALID_PRODUCER_ID_MAPPING` if the id is unknown.
-    pub(in crate::engine) fn existing_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+    pub(crate) fn existing_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
         self.current_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
@@ -144,7 +144,7 @@ impl TransactionShard {
     /// # Errors
     /// `INVALID_PRODUCER_ID_MAPPING` if the id is unknown; `COORDINATOR_LOAD_IN_PROGRESS` while it is not certain that
     /// an earlier coordinator's write is committed.
-    pub(in crate::engine) fn state_for_verification(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
+    pub(crate) fn state_for_verification(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
         let pending = self.entries.get(id).and_then(|entry| entry.pending.as_ref());
         if pending.is_some_and(|(end, _)| self.partition.is_inherited(*end)) {
             return Err(ErrorCode::CoordinatorLoadInProgress);
@@ -294,7 +294,7 @@ impl TransactionShard {
 
     /// Appends a state, or a tombstone, of a transactional id, and returns whether that succeeded. `after` waits for
     /// the commit.
-    pub(in crate::engine) fn write(
+    pub(crate) fn write(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,

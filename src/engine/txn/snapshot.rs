@@ -1,7 +1,7 @@
 //! The state of transactions for people.
 
-use crate::engine::txn::TransactionCoordinators;
-use crate::engine::txn::metadata::{TransactionMetadata, TransactionStatus};
+use crate::txn::TransactionCoordinators;
+use crate::txn::metadata::{TransactionMetadata, TransactionStatus};
 use std::sync::Arc;
 
 /// One transactional id, as its coordinator has it committed.

@@ -5,19 +5,19 @@
 //! Invariants: an append after the response uses the guard that was created before the (last) request, so a marker in
 //! between is noticed. The requests of a connection are executed in their order.
 
-use crate::engine::api::{RequestContext, produce, txn_offset_commit};
-use crate::engine::broker::Broker;
-use crate::engine::io::{Ctx, Wake};
-use crate::engine::replica::resolve_topic;
-use crate::engine::replica::verification::{VerificationGuard, VerificationResults};
-use crate::engine::rpc::RpcPurpose;
-use crate::engine::time::Instant;
-use crate::engine::txn::metadata::TopicPartition;
-use crate::engine::txn::{AddRequester, coordinator_of};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{ConnectionId, PartitionId};
-use crate::protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
+use crate::api::{RequestContext, produce, txn_offset_commit};
+use crate::broker::Broker;
+use crate::io::{Ctx, Wake};
+use crate::replica::resolve_topic;
+use crate::replica::verification::{VerificationGuard, VerificationResults};
+use crate::rpc::RpcPurpose;
+use crate::time::Instant;
+use crate::txn::metadata::TopicPartition;
+use crate::txn::{AddRequester, coordinator_of};
 use kafka_protocol::messages::{ProduceRequest, TopicName, TxnOffsetCommitRequest};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{ConnectionId, PartitionId};
+use kafkarium_protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -28,14 +28,14 @@ const RETRY_MAX_MS: u64 = 100;
 
 /// A client's request that may have to wait.
 #[derive(Debug, Clone)]
-pub(in crate::engine) struct DeferredRequest {
+pub(crate) struct DeferredRequest {
     pub caller: RequestContext,
     pub request: TransactionalRequest,
 }
 
 /// A request that can be part of a transaction.
 #[derive(Debug, Clone)]
-pub(in crate::engine) enum TransactionalRequest {
+pub(crate) enum TransactionalRequest {
     /// Records.
     Produce(ProduceRequest),
     /// A group's offsets.
@@ -44,7 +44,7 @@ pub(in crate::engine) enum TransactionalRequest {
 
 /// The verification that a request needs before it is handled.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct VerificationRequest {
+pub(crate) struct VerificationRequest {
     /// The transactional id.
     pub id: Arc<str>,
     /// Producer and epoch.
@@ -66,7 +66,7 @@ struct PendingVerification {
 
 /// All requests that wait for a coordinator to verify their transaction.
 #[derive(Debug, Clone, Default)]
-pub(in crate::engine) struct PendingVerifications {
+pub(crate) struct PendingVerifications {
     pending: BTreeMap<u64, PendingVerification>,
     last: u64,
     /// Verifications that will be retried.
@@ -97,7 +97,7 @@ impl PendingVerifications {
 impl Broker {
     /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
     /// connection.
-    pub(in crate::engine) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredRequest) {
+    pub(crate) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredRequest) {
         if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
             return queued.push_back(deferred);
         }
@@ -168,7 +168,7 @@ impl Broker {
     }
 
     /// Retries verifications that are due.
-    pub(in crate::engine) fn retry_verifications(&mut self, cx: &mut Ctx) {
+    pub(crate) fn retry_verifications(&mut self, cx: &mut Ctx) {
         while let Some(&(at, number)) = self.verifications.retries.first() {
             if at > cx.now {
                 break;
@@ -182,7 +182,7 @@ impl Broker {
     }
 
     /// Handles the coordinator's response, with a result for each partition; `None` if there was none.
-    pub(in crate::engine) fn on_verified(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
+    pub(crate) fn on_verified(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
         let Some(pending) = self.verifications.pending.get(&number) else { return };
         let is_busy = results.as_ref().is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
         if is_busy && pending.verification.adds_partitions && cx.now < pending.retry_until {

@@ -201,30 +201,30 @@ macro_rules! message {
         #[derive(Debug, Clone, PartialEq, Eq, Default)]
         pub struct $name { $($(#[$field_doc])* pub $field: $kind,)* }
 
-        impl $crate::protocol::messages::WireField for $name {
+        impl $crate::messages::WireField for $name {
             fn write_to(&self, to: &mut bytes::BytesMut) {
-                $($crate::protocol::messages::WireField::write_to(&self.$field, to);)*
+                $($crate::messages::WireField::write_to(&self.$field, to);)*
                 bytes::BufMut::put_u8(to, 0);
             }
 
             fn read_from(from: &mut bytes::Bytes) -> Result<$name, String> {
-                let value = $name { $($field: $crate::protocol::messages::WireField::read_from(from)?,)* };
-                $crate::protocol::messages::skip_tags(from)?;
+                let value = $name { $($field: $crate::messages::WireField::read_from(from)?,)* };
+                $crate::messages::skip_tags(from)?;
                 Ok(value)
             }
         }
 
-        impl $crate::protocol::messages::NullableField for $name {
+        impl $crate::messages::NullableField for $name {
             fn write_nullable(value: Option<&$name>, to: &mut bytes::BytesMut) {
                 bytes::BufMut::put_i8(to, if value.is_some() { 1 } else { -1 });
                 if let Some(value) = value {
-                    $crate::protocol::messages::WireField::write_to(value, to);
+                    $crate::messages::WireField::write_to(value, to);
                 }
             }
 
             fn read_nullable(from: &mut bytes::Bytes) -> Result<Option<$name>, String> {
-                let is_there = <i8 as $crate::protocol::messages::WireField>::read_from(from)? >= 0;
-                if is_there { $crate::protocol::messages::WireField::read_from(from).map(Some) } else { Ok(None) }
+                let is_there = <i8 as $crate::messages::WireField>::read_from(from)? >= 0;
+                if is_there { $crate::messages::WireField::read_from(from).map(Some) } else { Ok(None) }
             }
         }
     };

@@ -5,7 +5,7 @@
 //! batch is compressed again with the codec's default level.
 
 use super::{Record, RecordError, decode_record, iterate, put_length, put_varint, take_nullable, take_varint};
-use crate::protocol::batch::Batch;
+use crate::batch::Batch;
 use bytes::{Buf, BufMut, BytesMut};
 
 use super::Compression;
@@ -75,8 +75,8 @@ pub fn filter(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::records::testing::decode_with_library;
-    use crate::protocol::records::{BatchBuilder, decode};
+    use crate::records::testing::decode_with_library;
+    use crate::records::{BatchBuilder, decode};
 
     fn batch(codec: Compression) -> Batch {
         let mut builder = BatchBuilder::new().base_offset(10).leader_epoch(3).producer(5, 1, 7).compression(codec);

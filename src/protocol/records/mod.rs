@@ -3,13 +3,13 @@
 //!
 //! The encoder of the crate `kafka-protocol` is not used: it starts a new batch whenever offset and sequence number diverge.
 
-use crate::protocol::batch::{Batch, BatchHeader};
+use crate::batch::{Batch, BatchHeader};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 mod filter;
 mod scan;
 
-pub use crate::protocol::compression::Compression;
+pub use crate::compression::Compression;
 pub use filter::{FilterResult, filter};
 pub use scan::{RecordSummary, renumber, scan_records};
 
@@ -307,7 +307,7 @@ pub(super) mod testing {
     use kafka_protocol::records::{Compression as Codec, Record, RecordBatchDecoder};
 
     /// Decodes a batch with the crate, but with our codecs, which are tested against other clients.
-    pub(in crate::protocol) fn decode_with_library(batch: &Batch) -> Result<Vec<Record>, String> {
+    pub(crate) fn decode_with_library(batch: &Batch) -> Result<Vec<Record>, String> {
         let unpack = |compressed: &mut Bytes, codec: Codec| {
             let codec = Compression::from_number(codec as i16).expect("both have the same numbers");
             Ok(codec.decompress(compressed)?)

@@ -8,7 +8,7 @@
 //! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
 
 use super::{Compression, RecordError, iterate, put_length, put_varint, take_nullable, take_varint};
-use crate::protocol::batch::{Batch, BatchHeader};
+use crate::batch::{Batch, BatchHeader};
 use bytes::{Buf, BufMut, BytesMut};
 use std::ops::ControlFlow;
 
@@ -144,7 +144,7 @@ impl<'a> ByteReader<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::records::{BatchBuilder, decode};
+    use crate::records::{BatchBuilder, decode};
     use bytes::Bytes;
 
     fn summaries(batch: &Batch) -> Result<Vec<RecordSummary>, RecordError> {

@@ -7,7 +7,7 @@
 mod requests;
 mod responses;
 
-use crate::protocol::api::ApiKey;
+use crate::api::ApiKey;
 
 /// One message.
 #[derive(Debug, PartialEq)]

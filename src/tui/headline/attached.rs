@@ -1,8 +1,8 @@
 //! The headline of an attached cluster if a broker does not answer.
 
 use super::{Headline, HeadlineLevel, bad, headline, plain, strong};
-use crate::common::picture::view::{ClusterView, ExplainSubject};
-use crate::tui::numbers::{format_span, format_time, plural};
+use crate::numbers::{format_span, format_time, plural};
+use kafkarium_observer::view::{ClusterView, ExplainSubject};
 
 /// A broker has not answered since the console attached. When it failed is unknown.
 pub(super) fn down_since_attach(view: &ClusterView) -> Option<Headline> {

@@ -1,8 +1,8 @@
 //! Headlines about records that a disk has lost: for good, or until they are fetched again.
 
 use super::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
-use crate::common::picture::view::{ClusterView, DiskLoss};
-use crate::tui::numbers::format_offset;
+use crate::numbers::format_offset;
+use kafkarium_observer::view::{ClusterView, DiskLoss};
 
 fn format_offsets(loss: &DiskLoss) -> String {
     match loss.until {

@@ -16,7 +16,7 @@ use super::screens::cluster::headline as cluster;
 use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
-use crate::common::picture::view::{
+use kafkarium_observer::view::{
     BrokerCard, BrokerId, BrokerState, CatchUp, ClusterView, ExplainSubject, OutageSummary, PartitionSeverity,
     WorstPartition,
 };

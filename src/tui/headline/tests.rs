@@ -1,7 +1,7 @@
 //! Tests every headline in its three lengths, and what `w` explains of it.
 
 use super::*;
-use crate::common::picture::view::{
+use kafkarium_observer::view::{
     AttachedStatus, BrokerCard, BrokerId, DiskLoss, ElectionStatus, GroupsView, HealthSummary, LeaderTerm, LostRecords,
     OpenTransaction, PartitionName, PartitionTotals, QuorumReach, QuorumReplica, QuorumRole, QuorumView, StuckGroup,
     TransactionRow,
@@ -217,7 +217,7 @@ fn every_headline_has_three_lengths() {
         assert_eq!(headline.chip, chip);
         for (sentence, most) in headline.variants.iter().zip([55, 95, 135]) {
             let text: String = sentence.iter().map(|(_, text)| text.as_str()).collect();
-            let cells = crate::tui::pen::width(&text);
+            let cells = crate::pen::width(&text);
             assert!(cells <= most, "{cells} cells instead of {most}: {text}");
             assert!(!text.trim().is_empty() && !text.contains('!'), "{text}");
         }
@@ -251,7 +251,7 @@ fn partitions_with_consumer_lag_are_not_called_readable() {
     let totals =
         PartitionTotals { partitions: 28, missing_copy: 3, records_in_per_s: 100, ..PartitionTotals::default() };
     let text = |readable| {
-        let ledger = Some(crate::common::picture::view::LedgerView { acked: 9_000, readable, ..Default::default() });
+        let ledger = Some(kafkarium_observer::view::LedgerView { acked: 9_000, readable, ..Default::default() });
         cluster_headline(&ClusterView { totals, ledger, ..healthy_view() }).to_text()
     };
     assert!(text(8_900).contains("written and read"), "{}", text(8_900));
@@ -285,8 +285,8 @@ fn w_explains_the_subject_of_the_headline() {
         };
         assert_eq!(about, expected, "{chip}");
     }
-    let fault = crate::common::picture::view::ActiveFault {
-        kind: crate::common::picture::view::FaultKind::Clock,
+    let fault = kafkarium_observer::view::ActiveFault {
+        kind: kafkarium_observer::view::FaultKind::Clock,
         text: "clock of 2 +5 s".into(),
         since_ms: 0,
         undo: "clock skew 2 +0s".into(),
@@ -309,10 +309,8 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
         cluster_headline(view).variants.map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
     };
     assert_eq!(keys(&view), ["R starts it."; 3]);
-    let chip = crate::common::picture::view::FaultChip {
-        kind: crate::common::picture::view::FaultKind::Disk,
-        text: "full".into(),
-    };
+    let chip =
+        kafkarium_observer::view::FaultChip { kind: kafkarium_observer::view::FaultKind::Disk, text: "full".into() };
     view.brokers[1].faults.push(chip);
     assert_eq!(keys(&view), ["H heals its disk."; 3]);
 }

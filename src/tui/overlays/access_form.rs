@@ -6,16 +6,16 @@
 
 use super::fault_form::{FaultForm, FormSubject};
 use super::fields::{FieldValidation, FormField};
-use crate::client::sasl::SaslMechanism;
-use crate::client::secret::Secret;
-use crate::common::language::access::{
+use crate::numbers::format_bytes;
+use kafkarium_client::sasl::SaslMechanism;
+use kafkarium_client::secret::Secret;
+use kafkarium_command::access::{
     AclChange, AclFilter, AclOperations, AclResource, QuotaTarget, parse_principal, resource_type_name,
 };
-use crate::common::language::values::Setting;
-use crate::common::language::{AclCommand, Command, QuotaCommand};
-use crate::common::picture::view::NewPassword;
-use crate::engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use crate::tui::numbers::format_bytes;
+use kafkarium_command::values::Setting;
+use kafkarium_command::{AclCommand, Command, QuotaCommand};
+use kafkarium_engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use kafkarium_observer::view::NewPassword;
 
 const KINDS: &[&str] = &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
 const PATTERNS: &[&str] = &["exactly this name", "every name that begins so"];

@@ -1,12 +1,12 @@
 //! The question before an irreversible action, and the page with the output of a command.
 
 use super::{draw_dialog, edit_input, insert_text};
-use crate::common::picture::view::RequestPreview;
-use crate::tui::glyphs;
-use crate::tui::msg::{Cmd, DialogOutcome};
-use crate::tui::pen::{Pen, split_to_width, styled, width, wrap};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::msg::{Cmd, DialogOutcome};
+use crate::pen::{Pen, split_to_width, styled, width, wrap};
+use crate::theme::ColorRole;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_observer::view::RequestPreview;
 use ratatui::layout::Rect;
 use tui_input::Input;
 

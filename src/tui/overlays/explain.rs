@@ -1,14 +1,14 @@
 //! `w`: the explanation, as sentences with their times.
 
 use super::{DialogContext, draw_dialog, scroll_for_key};
-use crate::common::picture::view::{ClusterView, ExplainSubject};
-use crate::tui::headline;
-use crate::tui::msg::{Cmd, DialogOutcome};
-use crate::tui::numbers::format_span;
-use crate::tui::pen::{Pen, StyledText, styled, wrap};
-use crate::tui::theme::{ColorRole, Theme};
-use crate::tui::widgets::mark;
+use crate::headline;
+use crate::msg::{Cmd, DialogOutcome};
+use crate::numbers::format_span;
+use crate::pen::{Pen, StyledText, styled, wrap};
+use crate::theme::{ColorRole, Theme};
+use crate::widgets::mark;
 use crossterm::event::{KeyCode, KeyEvent};
+use kafkarium_observer::view::{ClusterView, ExplainSubject};
 use ratatui::layout::Rect;
 
 pub fn on_key(

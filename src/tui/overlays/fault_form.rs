@@ -15,16 +15,16 @@
 
 use super::fields::{FieldValidation, FieldValue, FormField};
 use super::{access_form, draw_dialog, edit_input, insert_text, palette};
-use crate::common::language::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
-use crate::common::language::{AclCommand, Command, parse_line};
-use crate::common::link_faults::LinkFaults;
-use crate::common::picture::view::{BrokerId, ClusterView};
-use crate::engine::access::acl::Acl;
-use crate::tui::msg::{Cmd, CommandForecast, DialogOutcome};
-use crate::tui::pen::{Pen, wrap};
-use crate::tui::saving;
-use crate::tui::theme::ColorRole;
+use crate::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::pen::{Pen, wrap};
+use crate::saving;
+use crate::theme::ColorRole;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_command::link_faults::LinkFaults;
+use kafkarium_command::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
+use kafkarium_command::{AclCommand, Command, parse_line};
+use kafkarium_engine::access::acl::Acl;
+use kafkarium_observer::view::{BrokerId, ClusterView};
 use ratatui::layout::Rect;
 use std::time::Duration;
 
@@ -90,8 +90,7 @@ fn fields(subject: FormSubject, faults: LinkFaults) -> Vec<FormField> {
             let loss = if faults.loss_per_million == 0 { String::new() } else { loss.to_string() };
             let reordered = Percentage { per_million: faults.reordered_per_million };
             let reordered = if faults.reordered_per_million == 0 { String::new() } else { reordered.to_string() };
-            let rate =
-                faults.bytes_per_s.map(|rate| ByteRate(crate::common::language::values::ByteSize(rate)).to_string());
+            let rate = faults.bytes_per_s.map(|rate| ByteRate(kafkarium_command::values::ByteSize(rate)).to_string());
             vec![
                 FormField::choice("applies to", DIRECTIONS, 0, "One direction, or both. ← → change a choice."),
                 FormField::choice(
@@ -322,7 +321,7 @@ impl FaultForm {
             lines.push(format!("link reorder {spec} {}", Percentage { per_million: after.reordered_per_million }));
         }
         if let Some(rate) = rate.filter(|rate| is_new(before.bytes_per_s != Some(*rate), true)) {
-            lines.push(format!("link throttle {spec} {}", ByteRate(crate::common::language::values::ByteSize(rate))));
+            lines.push(format!("link throttle {spec} {}", ByteRate(kafkarium_command::values::ByteSize(rate))));
         }
         if after.is_cut && is_new(!before.is_cut, true) {
             lines.push(format!("link cut {spec}"));

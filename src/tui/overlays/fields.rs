@@ -3,9 +3,9 @@
 //! Not here: which fields a form has, and the validation (`form`, `fault_form`).
 
 use super::draw_input;
-use crate::tui::glyphs;
-use crate::tui::pen::{Pen, truncate_words};
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::pen::{Pen, truncate_words};
+use crate::theme::{Background, ColorRole};
 use ratatui::layout::Rect;
 use tui_input::Input;
 

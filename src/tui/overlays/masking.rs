@@ -3,9 +3,9 @@
 //! Invariants: each character is replaced by one, so the cursor stays right. The line itself does not change. The
 //! command language defines which arguments are secret.
 
-use crate::common::language::redact_line;
-use crate::engine::controller::secrets::{HIDDEN, is_secret};
-use crate::tui::glyphs::MASKED;
+use crate::glyphs::MASKED;
+use kafkarium_command::redact_line;
+use kafkarium_engine::controller::secrets::{HIDDEN, is_secret};
 
 /// The line with a dot for each character of a secret.
 pub(super) fn mask_secrets(line: &str) -> String {

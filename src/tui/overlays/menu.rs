@@ -4,15 +4,15 @@
 //! effect. The key of an action runs it at once.
 
 use super::{draw_dialog, move_selection};
-use crate::common::language::parse_line;
-use crate::common::picture::view::ClusterView;
-use crate::tui::glyphs;
-use crate::tui::list::{ListState, visible_range};
-use crate::tui::msg::{Cmd, CommandForecast, DialogOutcome};
-use crate::tui::overlays::palette::severity_style;
-use crate::tui::pen::{Pen, styled, wrap};
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::list::{ListState, visible_range};
+use crate::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::overlays::palette::severity_style;
+use crate::pen::{Pen, styled, wrap};
+use crate::theme::{Background, ColorRole};
 use crossterm::event::{KeyCode, KeyEvent};
+use kafkarium_command::parse_line;
+use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 
 /// An action.

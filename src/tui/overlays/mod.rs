@@ -21,8 +21,8 @@ use super::model::Model;
 use super::msg::DialogOutcome;
 use super::pen::{Pen, StyledText, styled};
 use super::theme::{Background, ColorRole, Theme};
-use crate::common::picture::view::{ClusterView, ExplainSubject};
 use crossterm::event::KeyEvent;
+use kafkarium_observer::view::{ClusterView, ExplainSubject};
 use ratatui::layout::Rect;
 use tui_input::Input;
 

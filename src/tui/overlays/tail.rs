@@ -4,15 +4,15 @@
 //! record is shown once.
 
 use super::{DialogOutcome, draw_dialog, move_selection};
-use crate::common::language::DisplayRecord;
-use crate::common::picture::view::{ClusterView, TailBatch};
-use crate::tui::glyphs;
-use crate::tui::list::{ListState, visible_range};
-use crate::tui::msg::Cmd;
-use crate::tui::numbers::{format_clock, format_count, format_offset, plural};
-use crate::tui::pen::{Pen, styled, wrap};
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::list::{ListState, visible_range};
+use crate::msg::Cmd;
+use crate::numbers::{format_clock, format_count, format_offset, plural};
+use crate::pen::{Pen, styled, wrap};
+use crate::theme::{Background, ColorRole};
 use crossterm::event::{KeyCode, KeyEvent};
+use kafkarium_command::DisplayRecord;
+use kafkarium_observer::view::{ClusterView, TailBatch};
 use ratatui::layout::Rect;
 use std::collections::VecDeque;
 

@@ -1,10 +1,10 @@
 //! Short messages at the bottom right: at most two, for six seconds. Errors stay until `Esc`.
 
-use crate::common::picture::view::{BrokerId, PartitionName};
-use crate::tui::glyphs;
-use crate::tui::headline::HeadlineLevel;
-use crate::tui::pen::{Pen, styled, wrap};
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::headline::HeadlineLevel;
+use crate::pen::{Pen, styled, wrap};
+use crate::theme::{Background, ColorRole};
+use kafkarium_observer::view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
 /// How long a message stays, in real time.

@@ -6,8 +6,8 @@
 //! Not here: playing the lesson, and reading answers (the command line).
 
 use super::replace_symbols;
-use crate::common::picture::lesson_model::{Paragraph, QuizQuestion, ShownPart};
-use crate::tui::screens::learn::text::choice_letter;
+use crate::screens::learn::text::choice_letter;
+use kafkarium_observer::lesson_model::{Paragraph, QuizQuestion, ShownPart};
 use std::fmt::Write;
 use textwrap::{Options, WordSeparator, WordSplitter};
 
@@ -113,8 +113,8 @@ pub fn format_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::lessons::lessons;
-    use crate::common::picture::lesson_model::{QuizChoice, ScenePart};
+    use kafkarium_lessons::lessons;
+    use kafkarium_observer::lesson_model::{QuizChoice, ScenePart};
 
     fn question() -> QuizQuestion {
         let choice = |text: &str, is_right, sentence: &str| QuizChoice {

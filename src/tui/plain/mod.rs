@@ -14,7 +14,7 @@ pub mod session;
 
 use super::headline::{self, HeadlineLevel};
 use super::numbers::{format_count, format_event_time, format_time, plural};
-use crate::common::picture::view::{ClockMode, ClusterView, EventKind, LedgerView, TimelineEvent};
+use kafkarium_observer::view::{ClockMode, ClusterView, EventKind, LedgerView, TimelineEvent};
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.

@@ -8,9 +8,9 @@
 use super::super::headline;
 use super::super::numbers::{UNKNOWN, format_count, format_offset, format_span, format_time, plural};
 use super::super::widgets::mark;
-use crate::common::language::{CommandDoc, CommandOutcome};
-use crate::common::picture::rules::NAMES;
-use crate::common::picture::view::{
+use kafkarium_command::{CommandDoc, CommandOutcome};
+use kafkarium_observer::rules::NAMES;
+use kafkarium_observer::view::{
     BrokerCard, BrokerState, ClusterView, CommandReply, Explanation, GroupState, GroupsView, LedgerView, MissingData,
     PartitionRow, QuorumRole, SqlCell, SqlResult,
 };
@@ -151,7 +151,7 @@ fn describe_partition(row: &PartitionRow) -> String {
         return format!("{}: {}.", row.name, mark::format_folded(row.folded));
     }
     let leader = row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
-    let ids = |brokers: &[crate::common::picture::view::BrokerId]| {
+    let ids = |brokers: &[kafkarium_observer::view::BrokerId]| {
         brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
     };
     let replicas: Vec<_> = row.replicas.iter().map(|replica| replica.broker).collect();
@@ -186,7 +186,7 @@ pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
         GroupState::Stable => "stable",
         GroupState::NoCoordinator => "has no coordinator",
     };
-    let group = |row: &crate::common::picture::view::GroupRow| {
+    let group = |row: &kafkarium_observer::view::GroupRow| {
         let unknown = if row.is_lag_awaited { "lag not known yet" } else { "lag unknown" };
         let lag = row.lag.map_or_else(|| unknown.to_owned(), |lag| format!("lag {}", plural(lag, "record")));
         let doing = if row.is_stuck { "stuck, one of its members commits nothing" } else { state(row.state) };

@@ -7,18 +7,18 @@
 //! Not here: the texts.
 
 use super::{ChangeReporter, replace_symbols, sentences};
-use crate::common::language::{Command, CommandOutcome, TopicCommand, parse_line, redact_line};
-use crate::common::picture::observation::file::write_new_file;
-use crate::common::picture::view::{
+use crate::asciicast::{self, CastRecorder};
+use crate::commands::{self, LocalCommand};
+use crate::saving::{self, ReplayFn};
+use crate::theme::{Theme, ThemeName};
+use crate::{headline, run};
+use kafkarium_command::placement::reassign_options;
+use kafkarium_command::{Command, CommandOutcome, TopicCommand, parse_line, redact_line};
+use kafkarium_observer::observation::file::write_new_file;
+use kafkarium_observer::view::{
     ClusterView, CommandId, ConsoleBackend, ExplainSubject, GroupsRequest, PartitionName, Severity, SqlState,
     ViewChange, ViewRequest,
 };
-use crate::common::placement::reassign_options;
-use crate::tui::asciicast::{self, CastRecorder};
-use crate::tui::commands::{self, LocalCommand};
-use crate::tui::saving::{self, ReplayFn};
-use crate::tui::theme::{Theme, ThemeName};
-use crate::tui::{headline, run};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, Read, Write};
@@ -456,7 +456,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
 fn parse_subject(text: &str) -> ExplainSubject {
     let number = text.strip_prefix("broker ").unwrap_or(text).trim();
     if let Ok(broker) = number.parse() {
-        return ExplainSubject::Broker(crate::common::picture::view::BrokerId(broker));
+        return ExplainSubject::Broker(kafkarium_observer::view::BrokerId(broker));
     }
     if let Some(group) = text.strip_prefix("group ") {
         return ExplainSubject::Group(group.trim().into());

@@ -1,8 +1,8 @@
 //! Pages without a cluster: the terminal is too small, or a port is in use.
 
-use crate::tui::layout::MIN_SIZE;
-use crate::tui::pen::{Pen, styled, wrap};
-use crate::tui::theme::ColorRole;
+use crate::layout::MIN_SIZE;
+use crate::pen::{Pen, styled, wrap};
+use crate::theme::ColorRole;
 use ratatui::layout::Rect;
 
 /// A port in use, and the alternatives.

@@ -28,8 +28,8 @@ use super::list::ListMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::pen::Pen;
-use crate::common::picture::view::{ClusterView, ViewRequest};
 use crossterm::event::KeyEvent;
+use kafkarium_observer::view::{ClusterView, ViewRequest};
 use tui_input::Input;
 
 /// A press of the mouse.
@@ -165,22 +165,22 @@ impl Screen {
 pub(super) mod defaults {
     use super::{ClusterView, Cmd, FilterPrompt, FrameLayout, Headline, KeyEvent, Model, Wheel};
 
-    pub(in crate::tui) fn on_view(_: &mut Model) -> Vec<Cmd> {
+    pub(crate) fn on_view(_: &mut Model) -> Vec<Cmd> {
         Vec::new()
     }
-    pub(in crate::tui) fn on_cluster_change(_: &mut Model) {}
-    pub(in crate::tui) fn on_key(_: &mut Model, _: &KeyEvent) -> Option<Vec<Cmd>> {
+    pub(crate) fn on_cluster_change(_: &mut Model) {}
+    pub(crate) fn on_key(_: &mut Model, _: &KeyEvent) -> Option<Vec<Cmd>> {
         None
     }
-    pub(in crate::tui) fn on_paste(_: &mut Model, _: &str) {}
-    pub(in crate::tui) fn filter_prompt(_: &Model) -> Option<FilterPrompt<'_>> {
+    pub(crate) fn on_paste(_: &mut Model, _: &str) {}
+    pub(crate) fn filter_prompt(_: &Model) -> Option<FilterPrompt<'_>> {
         None
     }
-    pub(in crate::tui) fn headline(_: &ClusterView) -> Option<Headline> {
+    pub(crate) fn headline(_: &ClusterView) -> Option<Headline> {
         None
     }
     /// The wheel moves the selection, at any place.
-    pub(in crate::tui) fn on_wheel(model: &mut Model, _: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
+    pub(crate) fn on_wheel(model: &mut Model, _: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
         (model.parts().on_move)(model, wheel.to_move())
     }
 }

@@ -1,14 +1,14 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
 use super::{open_topic_form, show_toast};
-use crate::common::language::values::StartPosition;
-use crate::common::language::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
-use crate::common::picture::view::{BrokerCard, BrokerState, Severity, TailStart};
-use crate::common::placement::reassign_options;
-use crate::tui::headline::HeadlineLevel;
-use crate::tui::model::{Model, PendingConfirm};
-use crate::tui::msg::{Cmd, CommandForecast};
-use crate::tui::overlays::{Overlay, confirm, menu};
+use crate::headline::HeadlineLevel;
+use crate::model::{Model, PendingConfirm};
+use crate::msg::{Cmd, CommandForecast};
+use crate::overlays::{Overlay, confirm, menu};
+use kafkarium_command::placement::reassign_options;
+use kafkarium_command::values::StartPosition;
+use kafkarium_command::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
+use kafkarium_observer::view::{BrokerCard, BrokerState, Severity, TailStart};
 
 /// How long the hint row shows an effect.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -16,7 +16,7 @@ const PREVIEW_TTL_MS: u64 = 10_000;
 const PREVIEW_REFRESH_MS: u64 = 1_000;
 
 /// Removes an old effect from the hint row, because it may no longer be true.
-pub(in crate::tui) fn expire_preview(model: &mut Model) {
+pub(crate) fn expire_preview(model: &mut Model) {
     if model.pending_confirm.as_ref().is_some_and(|armed| model.now_ms.saturating_sub(armed.since_ms) >= PREVIEW_TTL_MS)
     {
         model.pending_confirm = None;
@@ -24,7 +24,7 @@ pub(in crate::tui) fn expire_preview(model: &mut Model) {
 }
 
 /// Requests the users again while the confirmation is open, because the lookup takes time.
-pub(in crate::tui) fn refresh_preview(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn refresh_preview(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let Some(Overlay::Confirm(confirm::ConfirmDialog {
         cmd: Cmd::Submit(line), confirmation: Some(confirmation), ..
@@ -46,7 +46,7 @@ fn selected_broker(model: &Model) -> Option<BrokerCard> {
 }
 
 /// Selects the next broker, and requests the effect of killing it for the hint row.
-pub(in crate::tui) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cmd> {
+pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cmd> {
     let brokers = &model.view.brokers;
     let now = model.cluster.broker.and_then(|id| brokers.iter().position(|card| card.id == id));
     let last = brokers.len().saturating_sub(1);
@@ -61,7 +61,7 @@ pub(in crate::tui) fn select_adjacent_broker(model: &mut Model, to_next: bool) -
 }
 
 /// Requests the effect for the selected column.
-pub(in crate::tui) fn preview_selected(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn preview_selected(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
     match selected_broker(model) {
@@ -75,17 +75,17 @@ fn kill_or_start(card: &BrokerCard) -> String {
 }
 
 /// Kills the selected broker.
-pub(in crate::tui) fn kill(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn kill(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, true, |card| format!("kill {}", card.id))
 }
 
 /// Cuts the selected broker's power.
-pub(in crate::tui) fn power_loss(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn power_loss(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, true, |card| format!("powerloss {}", card.id))
 }
 
 /// Suspends or resumes the selected broker.
-pub(in crate::tui) fn suspend(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn suspend(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, false, |card| match card.state {
         BrokerState::Suspended => format!("resume {}", card.id),
         _ => format!("suspend {}", card.id),
@@ -93,7 +93,7 @@ pub(in crate::tui) fn suspend(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Restarts the selected broker, or starts it.
-pub(in crate::tui) fn restart(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn restart(model: &mut Model) -> Vec<Cmd> {
     run_on_broker(model, false, |card| match card.state.is_dead() {
         true => format!("start {}", card.id),
         false => format!("restart {}", card.id),
@@ -101,17 +101,17 @@ pub(in crate::tui) fn restart(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Heals everything.
-pub(in crate::tui) fn heal(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn heal(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("heal".into())]
 }
 
 /// Undoes the last fault.
-pub(in crate::tui) fn undo(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn undo(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("undo".into())]
 }
 
 /// Deletes the topic of the selected partition, after a question.
-pub(in crate::tui) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     match model.cluster.list.selected.as_ref().map(|name| name.topic.to_string()) {
         Some(topic) => submit(model, &format!("topic delete {topic}")),
         None => Vec::new(),
@@ -144,7 +144,7 @@ fn run_previewed(model: &mut Model, line: String) -> Vec<Cmd> {
 }
 
 /// The effect of a line: it goes to the open dialog, or into the hint row.
-pub(in crate::tui) fn on_forecast(model: &mut Model, forecast: CommandForecast) -> Vec<Cmd> {
+pub(crate) fn on_forecast(model: &mut Model, forecast: CommandForecast) -> Vec<Cmd> {
     match model.overlays.last_mut() {
         Some(Overlay::Palette(palette)) => palette.forecast(forecast),
         Some(Overlay::Menu(menu)) => menu.forecast(forecast),
@@ -175,7 +175,7 @@ pub(in crate::tui) fn on_forecast(model: &mut Model, forecast: CommandForecast) 
 }
 
 /// Sends a line, after a question if it is destructive.
-pub(in crate::tui) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
+pub(crate) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
     let command = parse_line(line).ok();
     if let Some(tail) = command.as_ref().and_then(as_tail) {
@@ -275,11 +275,11 @@ fn confirm_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
     vec![Cmd::RequestForecast(line.to_string())]
 }
 
-pub(in crate::tui) fn menu_item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::MenuItem {
+pub(crate) fn menu_item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::MenuItem {
     menu::MenuItem { key, text: text.into(), note: note.to_string(), cmd: Cmd::Run(line) }
 }
 
-pub(in crate::tui) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuItem>) -> Vec<Cmd> {
+pub(crate) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuItem>) -> Vec<Cmd> {
     if items.is_empty() {
         return Vec::new();
     }
@@ -290,7 +290,7 @@ pub(in crate::tui) fn open_menu(model: &mut Model, title: String, items: Vec<men
 }
 
 /// Opens the list of the selected broker's links, to cut one.
-pub(in crate::tui) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let id = card.id;
     let items = model
@@ -314,7 +314,7 @@ pub(in crate::tui) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The actions on a broker, on every screen. Their keys have no other meaning on the Faults screen.
-pub(in crate::tui) fn broker_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
+pub(crate) fn broker_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
     let id = card.id;
     let mut items = Vec::new();
     if card.state.is_dead() {
@@ -353,7 +353,7 @@ fn reassignment_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::Men
 }
 
 /// All actions on the selected broker and partition.
-pub(in crate::tui) fn open_actions(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let mut items = Vec::new();
     let can = model.view.host.can;
     let card = selected_broker(model);

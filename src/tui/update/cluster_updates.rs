@@ -1,13 +1,13 @@
 //! Messages from the cluster: a new view, or the reply to a command.
 
 use super::{push_toast, show_toast};
-use crate::common::language::{Command, CommandOutcome, RunLimit};
-use crate::common::picture::view::{BrokerState, ClusterView, CommandReply, EventKind, TimelineEvent};
-use crate::tui::headline::HeadlineLevel;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::{Overlay, confirm::OutputDialog, toast::Toast};
-use crate::tui::screens::Screen;
+use crate::headline::HeadlineLevel;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::{Overlay, confirm::OutputDialog, toast::Toast};
+use crate::screens::Screen;
+use kafkarium_command::{Command, CommandOutcome, RunLimit};
+use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, EventKind, TimelineEvent};
 use std::sync::Arc;
 
 /// A new view: new events are announced, and selections follow.

@@ -24,9 +24,9 @@ use super::overlays::{
 };
 use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
 use super::widgets::attached;
-use crate::common::language::{ClientKind, Reply, redact_line};
-use crate::common::picture::view::ExplainSubject;
 use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
+use kafkarium_command::{ClientKind, Reply, redact_line};
+use kafkarium_observer::view::ExplainSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -3,12 +3,12 @@
 //! Not here: the items of a screen (its `update`).
 
 use super::press_key;
-use crate::tui::header;
-use crate::tui::model::{ClusterPane, Model};
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::DialogContext;
-use crate::tui::screens::{Click, Wheel};
-use crate::tui::widgets::timeline::TimeAxis;
+use crate::header;
+use crate::model::{ClusterPane, Model};
+use crate::msg::Cmd;
+use crate::overlays::DialogContext;
+use crate::screens::{Click, Wheel};
+use crate::widgets::timeline::TimeAxis;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::Position;
 use std::sync::Arc;

@@ -6,15 +6,15 @@
 //! Simulated clusters rewind themselves: they get the time of an event, of a mark, or at the mouse.
 
 use super::show_toast;
-use crate::common::language::values::Speed;
-use crate::common::picture::view::ClockMode;
-use crate::tui::headline::HeadlineLevel;
-use crate::tui::list::ListMove;
-use crate::tui::model::{ClusterPane, Model, PastPosition};
-use crate::tui::msg::Cmd;
-use crate::tui::numbers::format_time;
-use crate::tui::screens::cluster;
-use crate::tui::widgets::timeline::TimeAxis;
+use crate::headline::HeadlineLevel;
+use crate::list::ListMove;
+use crate::model::{ClusterPane, Model, PastPosition};
+use crate::msg::Cmd;
+use crate::numbers::format_time;
+use crate::screens::cluster;
+use crate::widgets::timeline::TimeAxis;
+use kafkarium_command::values::Speed;
+use kafkarium_observer::view::ClockMode;
 
 /// The step of `[` and `]`.
 const SECOND_MS: u64 = 1_000;
@@ -34,7 +34,7 @@ const SIM_SPEEDS: [u32; 12] = [10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 1
 const MARKS_MAX: usize = 32;
 
 /// Pauses or resumes time, or plays a recording.
-pub(in crate::tui) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         toggle_playback(model);
         return Vec::new();
@@ -44,13 +44,13 @@ pub(in crate::tui) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Shows the next view of the recording, or runs a step of a simulated cluster.
-pub(in crate::tui) fn step(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn step(model: &mut Model) -> Vec<Cmd> {
     let next_ms = model.view.recorded.and_then(|recorded| recorded.next_ms);
     advance(model, next_ms, "step")
 }
 
 /// Shows the previous view of the recording, or undoes a step of a simulated cluster.
-pub(in crate::tui) fn step_back(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn step_back(model: &mut Model) -> Vec<Cmd> {
     if !model.view.host.can.recall {
         return vec![Cmd::Submit("step --back".to_owned())];
     }
@@ -62,7 +62,7 @@ pub(in crate::tui) fn step_back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Goes a second back.
-pub(in crate::tui) fn second_back(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn second_back(model: &mut Model) -> Vec<Cmd> {
     if !model.view.host.can.recall {
         return vec![Cmd::Submit("rewind 1s".to_owned())];
     }
@@ -71,7 +71,7 @@ pub(in crate::tui) fn second_back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Goes a second on.
-pub(in crate::tui) fn second_forward(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn second_forward(model: &mut Model) -> Vec<Cmd> {
     let then_ms = shown_ms(model) + SECOND_MS;
     advance(model, Some(then_ms), "run 1s")
 }
@@ -88,12 +88,12 @@ fn advance(model: &mut Model, at_ms: Option<u64>, line: &str) -> Vec<Cmd> {
 }
 
 /// Starts a new history.
-pub(in crate::tui) fn branch(_: &mut Model) -> Vec<Cmd> {
+pub(crate) fn branch(_: &mut Model) -> Vec<Cmd> {
     vec![Cmd::Run("branch".to_owned())]
 }
 
 /// Changes to the next speed.
-pub(in crate::tui) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
+pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
     let now = match model.view.clock {
         ClockMode::Live { speed_permille } => speed_permille,
         _ => 1_000,
@@ -107,7 +107,7 @@ pub(in crate::tui) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cm
 }
 
 /// Selects the next or previous event, and shows its time if possible.
-pub(in crate::tui) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+pub(crate) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let can = model.view.host.can;
     if !can.recall {
         if can.rewind {
@@ -128,7 +128,7 @@ pub(in crate::tui) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<
 }
 
 /// Returns to the present. If it is shown already, goes to the end of the list or text, as `End` does elsewhere.
-pub(in crate::tui) fn go_live(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn go_live(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         return_to_present(model);
         return Vec::new();
@@ -142,7 +142,7 @@ pub(in crate::tui) fn go_live(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Changes the length of the timeline.
-pub(in crate::tui) fn cycle_window(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn cycle_window(model: &mut Model) -> Vec<Cmd> {
     const WINDOWS_MS: [u64; 6] = [10_000, 30_000, 60_000, 300_000, 900_000, 3_600_000];
     let now = WINDOWS_MS.iter().position(|window| *window == model.cluster.window_ms).unwrap_or(1);
     model.cluster.window_ms = WINDOWS_MS[(now + 1) % WINDOWS_MS.len()];
@@ -200,7 +200,7 @@ pub(super) fn reject_change(model: &mut Model) {
 }
 
 /// Whether the past is shown, in which no records can be read. Then a message gives the reason.
-pub(in crate::tui) fn reject_read_in_past(model: &mut Model) -> bool {
+pub(crate) fn reject_read_in_past(model: &mut Model) -> bool {
     let is_past = model.past.is_some();
     if is_past {
         show_toast(model, HeadlineLevel::Notice, "Records are read in the present only.".into(), RETURN_HINT.into());
@@ -291,7 +291,7 @@ pub(super) fn seek(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<Cmd> {
 }
 
 /// Marks the time that is shown.
-pub(in crate::tui) fn add_mark(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn add_mark(model: &mut Model) -> Vec<Cmd> {
     let at_ms = model.view.at_ms;
     model.marks.retain(|known| *known != at_ms);
     model.marks.push(at_ms);

@@ -8,15 +8,15 @@
 //! Invariant: whether commands can change the cluster is visible at every width, and red while a dialog is open that
 //! can change it. So is the warning ` INSECURE ` if certificates are not checked.
 
-use crate::common::picture::view::{AttachedStatus, ClusterView, DataKind, MissingData};
-use crate::tui::glyphs;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::numbers::plural;
-use crate::tui::overlays::{Overlay, form::FormKind};
-use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
-use crate::tui::screens::Screen;
-use crate::tui::theme::{ColorRole, Theme};
+use crate::glyphs;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::model::Model;
+use crate::numbers::plural;
+use crate::overlays::{Overlay, form::FormKind};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
+use crate::screens::Screen;
+use crate::theme::{ColorRole, Theme};
+use kafkarium_observer::view::{AttachedStatus, ClusterView, DataKind, MissingData};
 use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.

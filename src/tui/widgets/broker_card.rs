@@ -11,13 +11,11 @@
 //! Invariant: a broker that does not answer has a dashed border, and a text with its state.
 
 use super::{mark, sparkline};
-use crate::common::picture::view::{BrokerCard, BrokerState, ClockMode, ClusterView};
-use crate::tui::glyphs;
-use crate::tui::numbers::{
-    UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_lag, format_span, format_time,
-};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_lag, format_span, format_time};
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{BrokerCard, BrokerState, ClockMode, ClusterView};
 use ratatui::layout::Rect;
 use ratatui::style::{Modifier, Style};
 

@@ -2,8 +2,8 @@
 //!
 //! Not here: exact values, which a table shows.
 
-use crate::common::language::values::parse_timestamp;
 use jiff::Timestamp;
+use kafkarium_command::values::parse_timestamp;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::symbols::Marker;

@@ -5,10 +5,10 @@
 //! ```
 //! Not here: the actions, and the row's content while the user types or confirms.
 
-use crate::common::picture::view::{ClockMode, ClusterView};
-use crate::tui::layout::FrameLayout;
-use crate::tui::pen::{Pen, styled, width};
-use crate::tui::theme::ColorRole;
+use crate::layout::FrameLayout;
+use crate::pen::{Pen, styled, width};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{ClockMode, ClusterView};
 
 /// The rest of a hint row beside `:` and `?`.
 #[derive(Debug, Clone, Copy)]

@@ -5,7 +5,7 @@
 //!
 //! Not here: scrolling.
 
-use crate::tui::theme::ColorRole;
+use crate::theme::ColorRole;
 
 /// A line: pieces of text with their roles.
 pub type JsonLine = Vec<(ColorRole, String)>;

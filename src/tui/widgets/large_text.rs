@@ -2,7 +2,7 @@
 //!
 //! Not here: how many letters fit, and the text (`screens/learn/presenter`).
 
-use crate::tui::pen::Pen;
+use crate::pen::Pen;
 use font8x8::{BASIC_FONTS, BLOCK_FONTS, BOX_FONTS, GREEK_FONTS, LATIN_FONTS, MISC_FONTS, UnicodeFonts};
 use ratatui::layout::Rect;
 use ratatui::style::Style;

@@ -7,10 +7,10 @@
 //! Not here: offsets, which the Partition screen shows.
 
 use super::mark;
-use crate::common::picture::view::{PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
-use crate::tui::pen::Pen;
-use crate::tui::theme::ColorRole;
-use crate::tui::{glyphs, numbers};
+use crate::pen::Pen;
+use crate::theme::ColorRole;
+use crate::{glyphs, numbers};
+use kafkarium_observer::view::{PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
 use ratatui::style::{Modifier, Style};
 
 /// The records in a bar of this row: 64, 256, 1,024 … so that the worst lag fits.
@@ -135,7 +135,7 @@ fn lag_label(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::{BrokerId, FoldedPartitions, PartitionName};
+    use kafkarium_observer::view::{BrokerId, FoldedPartitions, PartitionName};
 
     fn row(replicas: Vec<ReplicaBar>, high_watermark: i64) -> PartitionRow {
         PartitionRow {

@@ -2,12 +2,12 @@
 //!
 //! Invariant: every state has a symbol and a word, so no state depends on colour alone.
 
-use crate::common::picture::view::{
+use crate::glyphs;
+use crate::numbers::{format_count, plural};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{
     BrokerCard, BrokerState, EventKind, FaultKind, FoldedPartitions, PartitionSeverity, QuorumRole, ReplicaRole,
 };
-use crate::tui::glyphs;
-use crate::tui::numbers::{format_count, plural};
-use crate::tui::theme::ColorRole;
 
 /// The look and name of a state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 //!
 //! Not here: what is drawn on it.
 
-use crate::common::picture::view::{PartitionDetailView, ReplicaRole};
+use kafkarium_observer::view::{PartitionDetailView, ReplicaRole};
 
 /// The possible numbers of offsets in a cell: 1, 2, 5, 10 … 5 × 10¹¹.
 const STEPS: [u64; 36] = steps();
@@ -107,7 +107,7 @@ pub fn zoom_in(now: u64) -> u64 {
 /// seconds. `before` is kept if it fits, so that the scale is stable.
 pub fn auto_scale(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
-    let of_replica = |replica: &crate::common::picture::view::ReplicaDetail| {
+    let of_replica = |replica: &kafkarium_observer::view::ReplicaDetail| {
         let counts = !matches!(replica.role, ReplicaRole::Dead | ReplicaRole::Suspended);
         replica.diverges_at.or(replica.log_end.filter(|_| counts))
     };

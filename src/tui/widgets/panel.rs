@@ -1,8 +1,8 @@
 //! A part of a screen with a title: with a border if there is room, else with a line above.
 
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::pen::{Pen, StyledText, styled};
-use crate::tui::theme::ColorRole;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::pen::{Pen, StyledText, styled};
+use crate::theme::ColorRole;
 use ratatui::layout::Rect;
 
 /// Whether the panels of a screen have borders.

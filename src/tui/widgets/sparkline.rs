@@ -3,8 +3,8 @@
 //! Invariants: the newest sample is on the right. Zero is the lowest bar, so an empty history is visible too. The full
 //! block is never used, so rows stay apart.
 
-use crate::tui::glyphs::SPARK;
-use crate::tui::pen::Pen;
+use crate::glyphs::SPARK;
+use crate::pen::Pen;
 use ratatui::style::Style;
 
 /// Draws the newest samples of `history` in `cells` cells; the largest one shown is the tallest bar.

@@ -1,8 +1,8 @@
 //! Wraps text with several styles.
 //!
-//! Not here: text in one style ([`pen::wrap`](crate::tui::pen::wrap)).
+//! Not here: text in one style ([`pen::wrap`](crate::pen::wrap)).
 
-use crate::tui::pen::{StyledText, styled, width};
+use crate::pen::{StyledText, styled, width};
 use ratatui::style::Style;
 use std::borrow::Cow;
 

@@ -14,12 +14,12 @@
 
 use super::mark::{self, TimelineLane};
 use super::{hints, sparkline};
-use crate::common::picture::view::{ClockMode, ClusterView, TimelineEvent};
-use crate::tui::keymap::Requirement;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::numbers::{format_event_time, format_round_span, format_span};
-use crate::tui::pen::{Pen, StyledText, styled, styled_width, width};
-use crate::tui::{glyphs, theme::ColorRole};
+use crate::keymap::Requirement;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::numbers::{format_event_time, format_round_span, format_span};
+use crate::pen::{Pen, StyledText, styled, styled_width, width};
+use crate::{glyphs, theme::ColorRole};
+use kafkarium_observer::view::{ClockMode, ClusterView, TimelineEvent};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::ops::Range;

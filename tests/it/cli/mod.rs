@@ -5,10 +5,10 @@ mod files;
 mod text;
 
 use kafkarium::cli::exit::ExitStatus;
-use kafkarium::cluster::hosts::control_socket::ControlServer;
-use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::options::DataLocation;
-use kafkarium::common::language::{Command as Line, CommandExecutor, Reply};
+use kafkarium_cluster::control_socket::ControlServer;
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::options::DataLocation;
+use kafkarium_command::{Command as Line, CommandExecutor, Reply};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::path::Path;

@@ -3,9 +3,9 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid};
 use crossterm::event::KeyCode;
-use kafkarium::common::language::Reply;
-use kafkarium::common::picture::view::AttachedStatus;
-use kafkarium::tui::msg::Msg;
+use kafkarium_command::Reply;
+use kafkarium_observer::view::AttachedStatus;
+use kafkarium_tui::msg::Msg;
 use serde_json::{Value, json};
 
 fn acl(principal: &str, permission: &str, operation: &str, on: (&str, &str, &str), host: &str) -> Value {

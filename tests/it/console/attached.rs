@@ -5,9 +5,9 @@ use super::fake::Scenario;
 use super::fake::fake_attached::missing_sizes;
 use super::{FakeConsole, style_grid, theme};
 use crossterm::event::KeyCode;
-use kafkarium::common::picture::view::AttachedStatus;
-use kafkarium::tui::screenshot;
-use kafkarium::tui::theme::ThemeName;
+use kafkarium_observer::view::AttachedStatus;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::ThemeName;
 
 /// A console that is attached to the scripted cluster.
 pub fn attached_console(scene: Scenario, may_change: bool, columns: u16, rows: u16) -> FakeConsole {

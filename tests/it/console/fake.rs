@@ -16,11 +16,11 @@ mod fake_topics;
 #[path = "fake_xray.rs"]
 mod fake_xray;
 
-use kafkarium::common::language::{
+use kafkarium_command::{
     CommandDoc, CommandOutcome, Completion, CompletionSource, CompletionValue, DisplayRecord, ProduceDraft,
     command_docs, complete,
 };
-use kafkarium::common::picture::view::*;
+use kafkarium_observer::view::*;
 use std::sync::Arc;
 
 /// The state of the scripted cluster.
@@ -596,7 +596,7 @@ impl ConsoleBackend for FakeCluster {
             timeline: self.timeline(request),
             health: self.health_summary(),
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
-            verdict: kafkarium::common::picture::view::RulesVerdict::default(),
+            verdict: kafkarium_observer::view::RulesVerdict::default(),
             ledger: (self.scenario == Scenario::Failover).then_some(LedgerView {
                 acked: 31_240,
                 readable: 31_238,

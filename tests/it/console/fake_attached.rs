@@ -1,6 +1,6 @@
 //! The scripted cluster as a remote one.
 
-use kafkarium::common::picture::view::{
+use kafkarium_observer::view::{
     AttachedStatus, BrokerState, Capabilities, ClusterView, HostInfo, MissingData, RequestPreview,
 };
 
@@ -53,7 +53,7 @@ pub fn preview(line: &str) -> Option<RequestPreview> {
 /// A cluster that hides its sizes.
 pub fn missing_sizes() -> MissingData {
     MissingData {
-        kind: kafkarium::common::picture::view::DataKind::Sizes,
+        kind: kafkarium_observer::view::DataKind::Sizes,
         reason: "CLUSTER_AUTHORIZATION_FAILED".to_owned(),
         remedy: "Describe on the cluster shows them".to_owned(),
     }

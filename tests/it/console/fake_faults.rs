@@ -1,8 +1,8 @@
 //! The links of the scripted cluster: one that is cut one way, one that is slow both ways, one that loses messages; and their details.
 
 use super::NOW_MS;
-use kafkarium::common::link_faults::{CLIENTS, LinkFaults};
-use kafkarium::common::picture::view::{
+use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
+use kafkarium_observer::view::{
     ActiveFault, BrokerId, CommandImpact, FaultKind, FaultsRequest, FaultsView, ImpactKind, ImpactPoint,
     LinkReplication, LinkTraffic, LinkView, Severity,
 };

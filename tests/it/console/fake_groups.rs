@@ -1,9 +1,9 @@
 //! The consumer groups of the scripted cluster.
 
 use super::Scenario;
-use kafkarium::common::picture::view::*;
-use kafkarium::engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use kafkarium::engine::time::Instant;
+use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::view::*;
 use std::sync::Arc;
 
 /// The number of groups in large scenes.

@@ -1,6 +1,6 @@
 //! Applications of the scripted cluster: a shop, a job that enriches its orders and is too slow, and its readers.
 
-use kafkarium::common::picture::view::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines};
+use kafkarium_observer::view::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines};
 use std::sync::Arc;
 
 fn edge(topic: &str, records_per_s: u64, waits: Option<u64>, age_ms: Option<u64>) -> PipelineEdge {

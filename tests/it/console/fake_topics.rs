@@ -1,7 +1,7 @@
 //! 500 topics behind the console's door, those of a failover, or none.
 
 use super::Scenario;
-use kafkarium::common::picture::view::*;
+use kafkarium_observer::view::*;
 use std::sync::Arc;
 
 /// Topics while a broker is dead, the worst first: name, partitions, copies, without leader, stalled, short a copy, records a second and

@@ -1,9 +1,9 @@
 //! Details of the scripted cluster's partitions: the replica on broker 2 has fourteen records that no other has.
 
 use super::Scenario;
-use kafkarium::common::picture::view::*;
-use kafkarium::engine::log::ProducerSummary;
-use kafkarium::engine::observe::{BatchSummary, ProducerDetail};
+use kafkarium_engine::log::ProducerSummary;
+use kafkarium_engine::observe::{BatchSummary, ProducerDetail};
+use kafkarium_observer::view::*;
 use std::sync::Arc;
 
 const BASE_OFFSETS: [i64; 18] = [

@@ -3,16 +3,16 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::view::ConsoleBackend;
-use kafkarium::tui::draw::draw;
-use kafkarium::tui::model::Model;
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::theme::{ColorDepth, ColorRole, Theme, ThemeName};
-use kafkarium::tui::update::update;
-use kafkarium::tui::{commands, screenshot};
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::parse_line;
+use kafkarium_observer::view::ConsoleBackend;
+use kafkarium_tui::draw::draw;
+use kafkarium_tui::model::Model;
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::theme::{ColorDepth, ColorRole, Theme, ThemeName};
+use kafkarium_tui::update::update;
+use kafkarium_tui::{commands, screenshot};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -124,7 +124,7 @@ fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String
     }
     let mut buffer = ratatui::buffer::Buffer::empty(model.area);
     draw(&model, &model.view, &model.theme, model.area, &mut buffer);
-    let steps = kafkarium::tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+    let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
     screenshot::to_text(&buffer)
         .replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())))
 }

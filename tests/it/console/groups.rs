@@ -3,12 +3,12 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::common::picture::view::{BrokerId, ExplainSubject};
-use kafkarium::tui::model::Screen;
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::screens::groups::GroupsPane;
-use kafkarium::tui::screenshot;
-use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_observer::view::{BrokerId, ExplainSubject};
+use kafkarium_tui::model::Screen;
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::screens::groups::GroupsPane;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 
 fn groups_console(scene: Scenario, theme: Theme, columns: u16, rows: u16, keys: &str) -> FakeConsole {
     let mut console = FakeConsole::new(scene, theme, columns, rows);

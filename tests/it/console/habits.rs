@@ -3,12 +3,12 @@
 use super::fake::Scenario;
 use super::{FakeConsole, theme};
 use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::common::picture::view::{ActiveFault, ClusterView, FaultKind, HostInfo, SimulationInfo};
-use kafkarium::tui::headline;
-use kafkarium::tui::model::Screen;
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::overlays::{INPUT_CHARS_MAX, Overlay};
-use kafkarium::tui::theme::{ColorDepth, ThemeName};
+use kafkarium_observer::view::{ActiveFault, ClusterView, FaultKind, HostInfo, SimulationInfo};
+use kafkarium_tui::headline;
+use kafkarium_tui::model::Screen;
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::overlays::{INPUT_CHARS_MAX, Overlay};
+use kafkarium_tui::theme::{ColorDepth, ThemeName};
 use std::sync::Arc;
 
 fn patch_view(console: &mut FakeConsole, change: impl FnOnce(&mut ClusterView)) {
@@ -148,7 +148,7 @@ fn where_there_is_no_address_the_clipboard_is_left_alone() {
         let world = Some(SimulationInfo { seed: 1, branch: 1, steps: 0, is_past: false });
         view.host = HostInfo { bootstrap_servers: String::new(), world, ..view.host.clone() };
     });
-    let action = kafkarium::tui::update::update(&mut console.model, Msg::Key(KeyCode::Char('y').into()));
+    let action = kafkarium_tui::update::update(&mut console.model, Msg::Key(KeyCode::Char('y').into()));
     assert!(!action.iter().any(|cmd| matches!(cmd, Cmd::Copy(_))), "{action:?}");
     assert!(console.text().contains("nothing to copy"), "{}", console.text());
 }

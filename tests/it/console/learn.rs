@@ -3,21 +3,21 @@
 use super::{style_grid, terminal::PtyTerminal};
 use crate::support::on_all_cores;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::cluster::player::{LessonBackend, interactive_sim};
-use kafkarium::common::lessons::lessons;
-use kafkarium::common::picture::lesson_model::{ScenePart, ShownPart};
-use kafkarium::common::picture::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
-use kafkarium::tui::draw::draw;
-use kafkarium::tui::model::{Model, Screen};
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::run::{BackendResult, execute_on_backend};
-use kafkarium::tui::screens::learn::text::LessonText;
-use kafkarium::tui::screens::learn::votes::Votes;
-use kafkarium::tui::theme::{Theme, ThemeName};
-use kafkarium::tui::update::update;
-use kafkarium::tui::{commands, screenshot};
+use kafkarium_cluster::player::{LessonBackend, interactive_sim};
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_lessons::lessons;
+use kafkarium_observer::lesson_model::{ScenePart, ShownPart};
+use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
+use kafkarium_tui::draw::draw;
+use kafkarium_tui::model::{Model, Screen};
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::run::{BackendResult, execute_on_backend};
+use kafkarium_tui::screens::learn::text::LessonText;
+use kafkarium_tui::screens::learn::votes::Votes;
+use kafkarium_tui::theme::{Theme, ThemeName};
+use kafkarium_tui::update::update;
+use kafkarium_tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::process::Command;
@@ -32,7 +32,7 @@ struct LessonConsole {
 
 impl LessonConsole {
     fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
-        let lesson = kafkarium::common::lessons::lessons().iter().find(|lesson| lesson.name == name).expect("it ships");
+        let lesson = kafkarium_lessons::lessons().iter().find(|lesson| lesson.name == name).expect("it ships");
         let stage = interactive_sim(Arc::clone(lesson));
         let palette = Arc::from(commands::palette_commands(stage.commands()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));

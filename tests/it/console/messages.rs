@@ -3,10 +3,10 @@
 use super::theme;
 use super::topics::SimulatedConsole;
 use crossterm::event::KeyCode;
-use kafkarium::common::language::ProduceDraft;
-use kafkarium::common::picture::view::TailStart;
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_command::ProduceDraft;
+use kafkarium_observer::view::TailStart;
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 
 fn dark() -> Theme {
     theme(ThemeName::Dark)

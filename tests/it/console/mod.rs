@@ -26,16 +26,16 @@ mod wire;
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use fake::{FakeCluster, Scenario};
-use kafkarium::common::picture::view::{ConsoleBackend, ExplainSubject, PartitionName};
-use kafkarium::tui::draw::draw;
-use kafkarium::tui::headline::HeadlineLevel;
-use kafkarium::tui::model::{Model, Screen};
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::overlays::{Overlay, toast::Toast};
-use kafkarium::tui::run::{BackendResult, execute_on_backend};
-use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
-use kafkarium::tui::update::update;
-use kafkarium::tui::{commands, screenshot};
+use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, PartitionName};
+use kafkarium_tui::draw::draw;
+use kafkarium_tui::headline::HeadlineLevel;
+use kafkarium_tui::model::{Model, Screen};
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::overlays::{Overlay, toast::Toast};
+use kafkarium_tui::run::{BackendResult, execute_on_backend};
+use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_tui::update::update;
+use kafkarium_tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::{Color, Modifier};
@@ -240,7 +240,7 @@ fn dialogs() {
     assert_screen!("produce_80x24", with(80, 24, "p"));
     let mut console = with(120, 36, "c");
     console.press(KeyCode::Enter);
-    let batch = console.cluster.poll_tail(kafkarium::common::picture::view::TailId(1), 100);
+    let batch = console.cluster.poll_tail(kafkarium_observer::view::TailId(1), 100);
     console.send(Msg::Tail(batch));
     console.press(KeyCode::Down);
     assert_screen!("tail_120x36", console);
@@ -248,8 +248,8 @@ fn dialogs() {
 
 #[test]
 fn a_port_that_is_taken() {
-    use kafkarium::tui::pen::Pen;
-    use kafkarium::tui::screens::error_pages::{PortInUse, draw_port_in_use};
+    use kafkarium_tui::pen::Pen;
+    use kafkarium_tui::screens::error_pages::{PortInUse, draw_port_in_use};
     let page = PortInUse {
         port: 9092,
         holder: Some("java (pid 4121), probably another Kafka".into()),

@@ -5,11 +5,11 @@ use super::fake::Scenario;
 use super::simulated::SimConsoles;
 use super::{FakeConsole, style_grid, theme};
 use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::common::picture::view::{PartitionName, TruncationStage};
-use kafkarium::tui::model::Screen;
-use kafkarium::tui::msg::Msg;
-use kafkarium::tui::screenshot;
-use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_observer::view::{PartitionName, TruncationStage};
+use kafkarium_tui::model::Screen;
+use kafkarium_tui::msg::Msg;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 
 fn partition_console(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
     let mut console = FakeConsole::new(scene, theme, columns, rows);

@@ -2,8 +2,8 @@
 
 use super::fake::NOW_MS;
 use super::*;
-use kafkarium::common::language::DisplayRecord;
-use kafkarium::common::picture::view::{ClockMode, TailBatch};
+use kafkarium_command::DisplayRecord;
+use kafkarium_observer::view::{ClockMode, TailBatch};
 
 /// A failover that is recorded.
 fn console(columns: u16, rows: u16) -> FakeConsole {

@@ -5,8 +5,8 @@
 use super::attached::attached_console;
 use super::fake::Scenario;
 use super::{FakeConsole, faults, learn, pipelines, theme};
-use kafkarium::tui::screenshot;
-use kafkarium::tui::theme::ThemeName;
+use kafkarium_tui::screenshot;
+use kafkarium_tui::theme::ThemeName;
 use ratatui::buffer::Buffer;
 
 /// A file in `docs/`, and what it shows.

@@ -3,11 +3,11 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use crossterm::event::KeyCode;
-use kafkarium::common::language::Reply;
-use kafkarium::common::picture::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
-use kafkarium::tui::model::Screen;
-use kafkarium::tui::msg::Msg;
-use kafkarium::tui::theme::{Theme, ThemeName};
+use kafkarium_command::Reply;
+use kafkarium_observer::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
+use kafkarium_tui::model::Screen;
+use kafkarium_tui::msg::Msg;
+use kafkarium_tui::theme::{Theme, ThemeName};
 
 /// The screen on a cluster of which nothing else is worth a headline.
 fn pipelines_console(columns: u16, rows: u16) -> FakeConsole {

@@ -1,11 +1,10 @@
 //! Plain mode: the lines about a simulated cluster with a kill, and the program in pipes, with commands as lines.
 
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::lesson_model::Lesson;
-use kafkarium::common::picture::view::{ConsoleBackend, ViewRequest};
-use kafkarium::tui::plain::ChangeReporter;
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::parse_line;
+use kafkarium_observer::view::{ConsoleBackend, ViewRequest};
+use kafkarium_tui::plain::ChangeReporter;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -169,5 +168,5 @@ fn a_session_on_a_live_cluster_is_saved_as_well() {
     assert_eq!((status.code(), text(&stderr)), (Some(0), String::new()), "{}", text(&stdout));
     let saved = std::fs::read_to_string(folder.path().join("live-kill.md")).expect("a file");
     assert!(saved.contains("live: true") && saved.contains("topic create orders") && saved.contains("\nkill 2\n"));
-    Lesson::parse("live-kill.md", &saved).unwrap_or_else(|error| panic!("{error}\n{saved}"));
+    kafkarium_lessons::parse_lesson("live-kill.md", &saved).unwrap_or_else(|error| panic!("{error}\n{saved}"));
 }

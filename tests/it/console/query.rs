@@ -2,9 +2,9 @@
 
 use super::{FakeConsole, screenshot, style_grid, theme};
 use crossterm::event::KeyCode;
-use kafkarium::common::picture::view::{SqlCell, SqlResult, SqlState};
-use kafkarium::tui::msg::Msg;
-use kafkarium::tui::theme::ThemeName;
+use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
+use kafkarium_tui::msg::Msg;
+use kafkarium_tui::theme::ThemeName;
 use std::sync::Arc;
 
 macro_rules! assert_screen {

@@ -1,11 +1,10 @@
 //! What was done on a stage, saved as a demo.
 
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::cluster::player::with_outputs;
-use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::lesson_model::Lesson;
-use kafkarium::tui::saving::save_lesson;
+use kafkarium_cluster::player::with_outputs;
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::parse_line;
+use kafkarium_tui::saving::save_lesson;
 
 #[test]
 fn a_saved_lesson_is_overwritten_only_with_force() {
@@ -21,7 +20,7 @@ fn a_saved_lesson_is_overwritten_only_with_force() {
     let message = save_lesson(&stage, with_outputs, directory.path(), "lost-leader", false).expect("it is written");
     assert!(message.contains("--check passes"), "{message}");
     let text = std::fs::read_to_string(&file).expect("a file");
-    Lesson::parse("lost-leader.md", &text).unwrap_or_else(|error| panic!("{error}"));
+    kafkarium_lessons::parse_lesson("lost-leader.md", &text).unwrap_or_else(|error| panic!("{error}"));
     let refused = save_lesson(&stage, with_outputs, directory.path(), "lost-leader", false).expect_err("it is there");
     assert!(refused.contains("--force"), "{refused}");
     assert!(stage.execute(parse_line("disk slow 1 100ms").expect("a command")).is_done());

@@ -4,16 +4,16 @@
 use super::terminal::PtyTerminal;
 use super::topics::SimulatedConsole;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRole, TruncationStage};
-use kafkarium::tui::draw::draw;
-use kafkarium::tui::model::{Model, Screen};
-use kafkarium::tui::msg::{Cmd, CommandForecast, Msg};
-use kafkarium::tui::theme::{Theme, ThemeName};
-use kafkarium::tui::update::update;
-use kafkarium::tui::{commands, screenshot};
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::parse_line;
+use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRole, TruncationStage};
+use kafkarium_tui::draw::draw;
+use kafkarium_tui::model::{Model, Screen};
+use kafkarium_tui::msg::{Cmd, CommandForecast, Msg};
+use kafkarium_tui::theme::{Theme, ThemeName};
+use kafkarium_tui::update::update;
+use kafkarium_tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::process::Command;
@@ -127,7 +127,7 @@ impl SimConsoles {
             let mut buffer = Buffer::empty(model.area);
             draw(model, &model.view, &model.theme, model.area, &mut buffer);
             // The number of events does not belong to the picture.
-            let steps = kafkarium::tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+            let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
             let text = screenshot::to_text(&buffer);
             text.replace(&format!("step {steps} "), &format!("step {} ", "n".repeat(steps.chars().count())))
         };

@@ -2,18 +2,16 @@
 
 use super::{style_grid, theme};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
-use kafkarium::cluster::hosts::sim::interactive::InteractiveSim;
-use kafkarium::cluster::hosts::sim::run::SimRun;
-use kafkarium::common::language::parse_line;
-use kafkarium::common::picture::view::{
-    ClockMode, ConsoleBackend, ViewRequest, WireMessage, WireRequest, WireState, WireView,
-};
-use kafkarium::tui::draw::draw;
-use kafkarium::tui::model::Model;
-use kafkarium::tui::msg::{Cmd, Msg};
-use kafkarium::tui::theme::{ColorDepth, Theme, ThemeName};
-use kafkarium::tui::update::update;
-use kafkarium::tui::{commands, screenshot};
+use kafkarium_cluster::sim::interactive::InteractiveSim;
+use kafkarium_cluster::sim::run::SimRun;
+use kafkarium_command::parse_line;
+use kafkarium_observer::view::{ClockMode, ConsoleBackend, ViewRequest, WireMessage, WireRequest, WireState, WireView};
+use kafkarium_tui::draw::draw;
+use kafkarium_tui::model::Model;
+use kafkarium_tui::msg::{Cmd, Msg};
+use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
+use kafkarium_tui::update::update;
+use kafkarium_tui::{commands, screenshot};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use std::sync::Arc;
@@ -62,7 +60,7 @@ impl WireFixture {
         let mut buffer = Buffer::empty(model.area);
         draw(&model, &model.view, &model.theme, model.area, &mut buffer);
         // How many happenings it took is none of the picture's business.
-        let steps = kafkarium::tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
+        let steps = kafkarium_tui::numbers::format_count(model.view.host.world.map_or(0, |world| world.steps));
         let step = format!("step {} ", "n".repeat(steps.chars().count()));
         format!("{}\n{}", screenshot::to_text(&buffer).replace(&format!("step {steps} "), &step), style_grid(&buffer))
     }

@@ -6,9 +6,8 @@ mod examples;
 
 use clap::error::ErrorKind;
 use kafkarium::cli::{self, manual};
-use kafkarium::common::language::parse_line;
-use kafkarium::common::lessons::BUILTIN_LESSONS;
-use kafkarium::common::picture::lesson_model::Lesson;
+use kafkarium_command::parse_line;
+use kafkarium_lessons::BUILTIN_LESSONS;
 use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
 use std::ffi::OsString;
 use std::fs;
@@ -171,9 +170,11 @@ fn command_error(args: &[String], is_mention: bool) -> Option<String> {
 fn errors_in_block(block: &str, language: &str) -> Vec<String> {
     match language {
         // A complete lesson, as a user writes it.
-        "markdown" if block.starts_with("---") => {
-            Lesson::parse("a lesson", block).err().map(|error| error.to_string()).into_iter().collect()
-        }
+        "markdown" if block.starts_with("---") => kafkarium_lessons::parse_lesson("a lesson", block)
+            .err()
+            .map(|error| error.to_string())
+            .into_iter()
+            .collect(),
         "kafkarium" => {
             let lines = block.lines().take_while(|line| *line != "----").map(|line| line.trim_start_matches("! "));
             let is_command = |line: &&str| {

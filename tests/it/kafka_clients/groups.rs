@@ -3,7 +3,7 @@
 
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium::engine::group::{OFFSETS_TOPIC, partition_for};
+use kafkarium_engine::group::{OFFSETS_TOPIC, partition_for};
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};

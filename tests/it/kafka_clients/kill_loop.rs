@@ -6,7 +6,7 @@
 use super::load::{Load, PARTITIONS};
 use super::{client_config, create_topic, replicas};
 use crate::support::{ServerProcess, env_number, eventually};
-use kafkarium::engine::prng::Prng;
+use kafkarium_engine::prng::Prng;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use std::time::{Duration, Instant};
 

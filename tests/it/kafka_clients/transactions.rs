@@ -3,8 +3,8 @@
 
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium::engine::group::{OFFSETS_TOPIC, partition_for};
-use kafkarium::engine::txn::TRANSACTIONS_TOPIC;
+use kafkarium_engine::group::{OFFSETS_TOPIC, partition_for};
+use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;

@@ -2,10 +2,10 @@
 
 use super::{execute, execute_ok, produce, read_correlation_id, send_api_versions, start};
 use crate::support::eventually;
-use kafkarium::cluster::hosts::live::{ClusterEventKind, LiveCluster};
-use kafkarium::cluster::hosts::options::Durability;
-use kafkarium::common::language::Reply;
-use kafkarium::engine::observe::EventKind;
+use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
+use kafkarium_cluster::options::Durability;
+use kafkarium_command::Reply;
+use kafkarium_engine::observe::EventKind;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use serde_json::Value;

@@ -6,14 +6,14 @@ use crate::crash_points::{is_exhaustive, record_crash_points, sample_crash_point
 use crate::support::{TIMEOUT, eventually, on_all_cores};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
-use kafkarium::client::RequestTarget;
-use kafkarium::cluster::hosts::data_dir::{DataDir, DataDirError};
-use kafkarium::cluster::hosts::live::{ClusterEventKind, LiveCluster};
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, ListenerOptions};
-use kafkarium::common::admin::Transport;
-use kafkarium::common::admin::tcp_transport::TcpTransport;
-use kafkarium::engine::observe::EventKind;
-use kafkarium::protocol::codec::Request;
+use kafkarium_admin::Transport;
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_client::RequestTarget;
+use kafkarium_cluster::data_dir::{DataDir, DataDirError};
+use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, ListenerOptions};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_protocol::codec::Request;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

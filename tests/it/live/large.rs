@@ -1,7 +1,7 @@
 //! A live cluster with more partitions than one snapshot has.
 
 use super::{execute_ok, start};
-use kafkarium::cluster::hosts::options::Durability;
+use kafkarium_cluster::options::Durability;
 
 /// Snapshots of a large cluster have its partitions in turn, which must not make a condition wait for its turn.
 #[test]

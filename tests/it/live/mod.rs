@@ -6,17 +6,17 @@ pub mod crash_points;
 mod large;
 
 use crate::support::TIMEOUT;
-use kafkarium::cluster::hosts::data_dir::DataDir;
-use kafkarium::cluster::hosts::live::LiveBackend;
-use kafkarium::cluster::hosts::live::{ClusterEventKind, ExitReason, HostEvent, LiveCluster};
-use kafkarium::cluster::hosts::options::{ClusterOptions, DataLocation, Durability};
-use kafkarium::common::language::values::ByteSize;
-use kafkarium::common::language::{CommandExecutor, CommandOutcome, Reply, parse_line};
-use kafkarium::common::picture::view::{
+use kafkarium_cluster::data_dir::DataDir;
+use kafkarium_cluster::live::LiveBackend;
+use kafkarium_cluster::live::{ClusterEventKind, ExitReason, HostEvent, LiveCluster};
+use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
+use kafkarium_command::values::ByteSize;
+use kafkarium_command::{CommandExecutor, CommandOutcome, Reply, parse_line};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_observer::view::{
     BrokerState, ConsoleBackend, ViewRequest, WireEnd, WireMessage, WireRequest, WireState,
 };
-use kafkarium::engine::observe::EventKind;
-use kafkarium::protocol::ids::BrokerId;
+use kafkarium_protocol::ids::BrokerId;
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::Message;

@@ -1,13 +1,13 @@
 //! A cluster that writes to all its partitions, as its host reports it to an observer: fake snapshots, at any speed.
 
-use kafkarium::common::picture::observation::{ClockReading, Observer, ObserverConfig};
-use kafkarium::common::picture::view::{BrokerState, Capabilities, ClockMode};
-use kafkarium::engine::config::{ClusterConfig, Timing};
-use kafkarium::engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
-use kafkarium::engine::controller::record::PartitionState;
-use kafkarium::engine::observe::{BrokerSnapshot, QuorumRole, QuorumSnapshot, ReplicaRole, ReplicaSnapshot};
-use kafkarium::engine::time::Instant;
-use kafkarium::protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
+use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::observe::{BrokerSnapshot, QuorumRole, QuorumSnapshot, ReplicaRole, ReplicaSnapshot};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::observation::{ClockReading, Observer, ObserverConfig};
+use kafkarium_observer::view::{BrokerState, Capabilities, ClockMode};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use uuid::Uuid;

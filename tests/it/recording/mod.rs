@@ -4,10 +4,10 @@ mod feed;
 
 use crate::wire::held_bytes;
 use feed::SnapshotFeed;
-use kafkarium::common::picture::observation::recorder::{
+use kafkarium_observer::observation::recorder::{
     FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, Recorder,
 };
-use kafkarium::common::picture::view::ViewRequest;
+use kafkarium_observer::view::ViewRequest;
 
 /// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
 fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, Recorder, SnapshotFeed) {

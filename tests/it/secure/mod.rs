@@ -9,11 +9,11 @@ mod scram;
 
 use crate::support::{ServerProcess, eventually};
 use certificates::{TestCa, server_tls_config};
-use kafkarium::client::RequestTarget;
-use kafkarium::client::metadata::MetadataCache;
-use kafkarium::common::admin::Transport;
-use kafkarium::common::admin::client_config::{ClientProperties, ConnectOptions};
-use kafkarium::common::admin::tcp_transport::TcpTransport;
+use kafkarium_admin::Transport;
+use kafkarium_admin::client_config::{ClientProperties, ConnectOptions};
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
 use proxy::{ProxyConfig, SaslConfig, SecureProxy};
 use serde_json::Value;
 use std::io::{Read, Write};

@@ -9,8 +9,8 @@ use kafka_protocol::messages::{
     SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
-use kafkarium::protocol::api::ApiKey;
-use kafkarium::protocol::codec::{self, RequestHeader, Response};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{self, RequestHeader, Response};
 use rustls::ServerConfig;
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};

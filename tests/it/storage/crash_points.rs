@@ -4,10 +4,10 @@
 use super::{StoreAction, StoreHarness, StoreModel, arb_action, batch, busy_options, eager_options, flooded_options};
 use crate::crash_points::{CrashPoint, is_exhaustive, record_crash_points};
 use crate::support::{env_number, on_all_cores};
-use kafkarium::cluster::store::{BrokerStore, StoreOptions, compact, ignore_events};
-use kafkarium::engine::data_loss::StoreLosses;
-use kafkarium::engine::io::{LogRead, LogStore, StorageOp};
-use kafkarium::protocol::ids::LogId;
+use kafkarium_engine::data_loss::StoreLosses;
+use kafkarium_engine::io::{LogRead, LogStore, StorageOp};
+use kafkarium_protocol::ids::LogId;
+use kafkarium_storage::{BrokerStore, StoreOptions, compact, ignore_events};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;

@@ -2,9 +2,9 @@
 
 use super::{StoreAction, StoreHarness, StoreModel, batch, create_filled_log, flooded_options};
 use crate::support::TIMEOUT;
-use kafkarium::cluster::store::{BrokerStore, CrashKind, StoreEvent, StoreOptions};
-use kafkarium::engine::io::{LogRead, StorageOp};
-use kafkarium::protocol::ids::LogId;
+use kafkarium_engine::io::{LogRead, StorageOp};
+use kafkarium_protocol::ids::LogId;
+use kafkarium_storage::{BrokerStore, CrashKind, StoreEvent, StoreOptions};
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

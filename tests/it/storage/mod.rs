@@ -5,12 +5,10 @@ mod load;
 
 use crate::support::TIMEOUT;
 use bytes::Bytes;
-use kafkarium::cluster::store::{
-    BrokerStore, CrashKind, Durability, MemoryStore, StoreEvent, StoreOptions, corrupt_tail,
-};
-use kafkarium::engine::io::{LogInfo, LogRead, LogStore, StorageOp};
-use kafkarium::protocol::batch::{Batch, BatchHeader};
-use kafkarium::protocol::ids::{LogId, PartitionId, TopicId};
+use kafkarium_engine::io::{LogInfo, LogRead, LogStore, StorageOp};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
+use kafkarium_storage::{BrokerStore, CrashKind, Durability, MemoryStore, StoreEvent, StoreOptions, corrupt_tail};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;

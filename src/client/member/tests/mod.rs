@@ -3,8 +3,6 @@
 mod reconciling;
 
 use super::*;
-use crate::protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
-use crate::protocol::error::ErrorCode;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -15,6 +13,8 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
 const GROUP: &str = "billing";
@@ -335,7 +335,7 @@ fn in_a_cooperative_rebalance_a_member_keeps_what_it_has_and_joins_once_more_whe
     let mut script = follower(&[0, 1, 2], cooperative);
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
     let join = script.respond_join(2, "cooperative-sticky", &[], false);
-    let owned = crate::protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
+    let owned = kafkarium_protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
     assert_eq!(owned.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((3, 1)));
     assert_eq!(script.events(), [], "it goes on reading meanwhile");
     script.member.processed(&part(2), at(31));
@@ -469,7 +469,7 @@ fn a_member_of_an_old_generation_joins_under_its_old_id() {
     script.wait(RETRY_BACKOFF_MS);
     let (_, join) = script.join_call();
     assert_eq!(join.member_id.as_str(), ID);
-    let subscription = crate::protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
+    let subscription = kafkarium_protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
     assert_eq!(subscription.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((0, -1)));
 }
 

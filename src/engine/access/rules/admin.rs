@@ -1,14 +1,14 @@
 //! Rules of requests that change or describe topics and configurations.
 
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
-use crate::engine::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
-use crate::protocol::error::ErrorCode;
+use crate::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{alter_configs_response, describe_configs_response, incremental_alter_configs_response};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 

@@ -2,15 +2,15 @@
 
 use super::topics::filter_cluster_operations;
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
-use crate::engine::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
-use crate::engine::api::AdminApi;
-use crate::engine::api::alter_replica_log_dirs;
-use crate::engine::api::describe_acls;
-use crate::engine::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::protocol::error::ErrorCode;
+use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
+use crate::api::AdminApi;
+use crate::api::alter_replica_log_dirs;
+use crate::api::describe_acls;
+use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
 
 const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
 

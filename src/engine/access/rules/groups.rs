@@ -1,18 +1,11 @@
 //! Rules of requests about groups and their offsets.
 
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
-use crate::engine::access::acl::Operation::{Delete, Describe, Read};
-use crate::engine::access::acl::ResourceType;
-use crate::engine::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
-use crate::engine::group::streams::handlers::heartbeat_error_response as streams_refusal;
-use crate::engine::group::streams::topics::{check_topic_names, topic_names};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::streams::DescribedGroup as DescribedStreamsGroup;
-use crate::protocol::messages::{
-    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse,
-};
-use crate::protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
+use crate::access::acl::Operation::{Delete, Describe, Read};
+use crate::access::acl::ResourceType;
+use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
+use crate::group::streams::handlers::heartbeat_error_response as streams_refusal;
+use crate::group::streams::topics::{check_topic_names, topic_names};
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
 use kafka_protocol::messages::describe_groups_response::DescribedGroup;
@@ -32,6 +25,13 @@ use kafka_protocol::messages::{
     SyncGroupRequest, SyncGroupResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::streams::DescribedGroup as DescribedStreamsGroup;
+use kafkarium_protocol::messages::{
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse,
+};
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
 
 const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;

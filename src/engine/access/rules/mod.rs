@@ -44,20 +44,20 @@ mod shares;
 mod topics;
 mod transactions;
 
-use crate::engine::access::acl::{AccessDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
-use crate::engine::access::denials::AccessDenial;
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::image::MetadataImage;
-use crate::protocol::api::for_each_api;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::ids::TopicId;
+use crate::access::acl::{AccessDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
+use crate::access::denials::AccessDenial;
+use crate::access::login::ClientIdentity;
+use crate::config::ClusterConfig;
+use crate::controller::image::MetadataImage;
+use kafkarium_protocol::api::for_each_api;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::TopicId;
 use std::cell::RefCell;
 use uuid::Uuid;
 
 /// Checks the operations of one client against the ACLs.
 #[derive(Clone, Copy)]
-pub(in crate::engine) struct Authorizer<'a> {
+pub(crate) struct Authorizer<'a> {
     /// The metadata, with the ACLs.
     pub image: &'a MetadataImage,
     /// The configuration of the authorizer.
@@ -148,7 +148,7 @@ impl<'a> Authorizer<'a> {
 }
 
 /// The result of authorizing a request.
-pub(in crate::engine) enum Authorization {
+pub(crate) enum Authorization {
     /// The request is allowed.
     Allowed,
     /// The rest of it is allowed; this response is joined later.
@@ -170,7 +170,7 @@ impl Authorization {
 }
 
 /// The authorization rule of an API, implemented by the type of its request.
-pub(in crate::engine) trait AuthorizationRule {
+pub(crate) trait AuthorizationRule {
     /// Its response.
     type Response;
 
@@ -187,17 +187,17 @@ pub(in crate::engine) trait AuthorizationRule {
 macro_rules! define_rules {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         /// Applies the rule of a request.
-        pub(in crate::engine) fn authorize(request: &mut Request, authorizer: &Authorizer, version: i16) -> Authorization {
+        pub(crate) fn authorize(request: &mut Request, authorizer: &Authorizer, version: i16) -> Authorization {
             match request { $(Request::$name(request) => AuthorizationRule::authorize(request, authorizer, version),)* }
         }
 
         /// Applies the rule to a response, and adds the errors of removed parts.
-        pub(in crate::engine) fn filter_response(response: &mut Response, refused: Option<Response>, authorizer: &Authorizer, version: i16) {
+        pub(crate) fn filter_response(response: &mut Response, refused: Option<Response>, authorizer: &Authorizer, version: i16) {
             match (response, refused) { $(
                 (Response::$name(response), refused) => {
-                    <crate::protocol::messages::$request as AuthorizationRule>::filter_response(response, authorizer, version);
+                    <kafkarium_protocol::messages::$request as AuthorizationRule>::filter_response(response, authorizer, version);
                     if let Some(Response::$name(refused)) = refused {
-                        <crate::protocol::messages::$request as AuthorizationRule>::merge_denied(response, refused);
+                        <kafkarium_protocol::messages::$request as AuthorizationRule>::merge_denied(response, refused);
                     }
                 }
             )* }

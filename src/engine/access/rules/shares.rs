@@ -1,16 +1,16 @@
 //! Rules of requests about share groups and their records (KIP-932).
 
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
-use crate::engine::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
-use crate::engine::access::acl::ResourceType;
-use crate::engine::api::share_group_state::{ShareStateApi, error_response};
-use crate::engine::api::visible::GROUP_OPERATIONS;
-use crate::engine::api::visible::OPERATIONS_OMITTED;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::share_state::NO_START_OFFSET;
+use crate::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
+use crate::access::acl::ResourceType;
+use crate::api::share_group_state::{ShareStateApi, error_response};
+use crate::api::visible::GROUP_OPERATIONS;
+use crate::api::visible::OPERATIONS_OMITTED;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::share_state::NO_START_OFFSET;
 
 const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;

@@ -1,12 +1,9 @@
 //! Rules of requests about topics and their records.
 
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
-use crate::engine::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
-use crate::engine::access::acl::{CLUSTER_NAME, ResourceType};
-use crate::engine::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
-use crate::protocol::batch::Batch;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::fetch::FetchReply;
+use crate::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
+use crate::access::acl::{CLUSTER_NAME, ResourceType};
+use crate::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
 use bytes::Bytes;
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
@@ -25,6 +22,9 @@ use kafka_protocol::messages::{
     ProduceRequest, ProduceResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::FetchReply;
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 

@@ -3,16 +3,16 @@
 
 use super::requests::{self, EXISTING_IDS, group};
 use super::{produce, secured_cluster};
-use crate::engine::access::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
-use crate::engine::api::find_coordinator::TRANSACTION_KEY;
-use crate::engine::group::tests::{Cluster, text};
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
-use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
-use crate::protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
+use crate::access::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
+use crate::api::find_coordinator::TRANSACTION_KEY;
+use crate::group::tests::{Cluster, text};
 use kafka_protocol::messages as m;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use std::collections::BTreeSet;
 use uuid::Uuid;
 

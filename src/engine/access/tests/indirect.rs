@@ -3,16 +3,16 @@
 
 use super::requests::{self, share_fetch, streams_join};
 use super::{fetch, produce, secured_cluster};
-use crate::engine::access::acl::Operation::{Create, Describe, Read};
-use crate::engine::access::acl::ResourceType::{Group, Topic};
-use crate::engine::access::acl::WILDCARD;
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::access::rules::{self, Authorization, Authorizer};
-use crate::engine::group::tests::{Cluster, text};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::fetch::FetchReply;
+use crate::access::acl::Operation::{Create, Describe, Read};
+use crate::access::acl::ResourceType::{Group, Topic};
+use crate::access::acl::WILDCARD;
+use crate::access::login::ClientIdentity;
+use crate::access::rules::{self, Authorization, Authorizer};
+use crate::group::tests::{Cluster, text};
 use kafka_protocol::messages as m;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::FetchReply;
 use uuid::Uuid;
 
 const TOPIC_AUTH_FAILED: ErrorCode = ErrorCode::TopicAuthorizationFailed;

@@ -25,18 +25,18 @@ mod indirect;
 mod requests;
 mod tokens;
 
-use crate::engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::engine::access::{ConnectionInfo, ListenerAuth, SaslMechanism};
-use crate::engine::config::ClusterConfig;
-use crate::engine::group::tests::{Cluster, text};
-use crate::engine::io::Input;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::fetch::FetchReply;
-use crate::protocol::ids::ConnectionId;
+use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
+use crate::access::{ConnectionInfo, ListenerAuth, SaslMechanism};
+use crate::config::ClusterConfig;
+use crate::group::tests::{Cluster, text};
+use crate::io::Input;
 use bytes::Bytes;
 use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::ids::ConnectionId;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -277,7 +277,7 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
 }
 
 fn produce(topics: &[&str], acks: i16) -> Request {
-    let batch = crate::protocol::records::BatchBuilder::new().value(1, b"v").build().expect("a batch").to_bytes();
+    let batch = kafkarium_protocol::records::BatchBuilder::new().value(1, b"v").build().expect("a batch").to_bytes();
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch));
     let topic = |name: &&str| {
         m::produce_request::TopicProduceData::default()
@@ -325,7 +325,7 @@ fn a_fetch_session_reads_only_while_its_client_is_authorized() {
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
     cluster.connect_as(7, "app");
     let results = |reply: &FetchReply| -> Vec<(String, ErrorCode, usize)> {
-        let one = |topic: &crate::protocol::fetch::FetchReplyTopic| {
+        let one = |topic: &kafkarium_protocol::fetch::FetchReplyTopic| {
             (topic.name.clone(), topic.partitions[0].error, topic.partitions[0].records.len())
         };
         reply.topics.iter().map(one).collect()

@@ -1,15 +1,15 @@
 //! Requests of every API for the tests of rights, and the rights that each needs. They name the topic `orders`, the
 //! transactional id `tx`, and the group `billing` or one of [`EXISTING_IDS`].
 
-use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::engine::group::tests::text;
-use crate::protocol::codec::Request;
-use crate::protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
-use crate::protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
-use crate::protocol::records::BatchBuilder;
-use crate::protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
+use crate::access::acl::{Operation, ResourceType};
+use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
+use crate::group::tests::text;
 use kafka_protocol::messages as m;
+use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
+use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use uuid::Uuid;
 
 /// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of them use `orders`.
@@ -185,7 +185,7 @@ fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
 fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
     let [consumers, _, streamers, _] = EXISTING_IDS;
     let consumer_group = || m::GroupId(text(consumers));
-    let name = if version >= TOPIC_IDS_FROM { id_to_name(crate::protocol::ids::TopicId(id)) } else { topic() };
+    let name = if version >= TOPIC_IDS_FROM { id_to_name(kafkarium_protocol::ids::TopicId(id)) } else { topic() };
     let committed = with!(
         m::offset_commit_request::OffsetCommitRequestTopic,
         name = name.clone(),

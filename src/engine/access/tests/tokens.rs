@@ -2,24 +2,24 @@
 //! refused logins.
 
 use super::{allow, connection_info, secured_cluster};
-use crate::engine::access::acl::{Operation, ResourceType};
-use crate::engine::access::delegation::TokenSecretKey;
-use crate::engine::access::failure::LoginError;
-use crate::engine::access::oauthbearer;
-use crate::engine::access::random::RandomKey;
-use crate::engine::access::sasl_exchange::tests::client_final_message;
-use crate::engine::access::{ListenerAuth, SaslMechanism};
-use crate::engine::group::tests::{Cluster, text};
-use crate::engine::observe::EventKind;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::ConnectionId;
-use crate::protocol::sasl::ScramHash;
+use crate::access::acl::{Operation, ResourceType};
+use crate::access::delegation::TokenSecretKey;
+use crate::access::failure::LoginError;
+use crate::access::oauthbearer;
+use crate::access::random::RandomKey;
+use crate::access::sasl_exchange::tests::client_final_message;
+use crate::access::{ListenerAuth, SaslMechanism};
+use crate::group::tests::{Cluster, text};
+use crate::observe::EventKind;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_protocol::sasl::ScramHash;
 
 fn cluster_with_tokens() -> Cluster {
     secured_cluster(|config| config.clients.tokens.key = TokenSecretKey::new("secret"))
@@ -112,7 +112,7 @@ fn a_user_creates_tokens_that_it_and_the_renewers_see_and_renew() {
     assert_eq!(cluster.token_owners(), Ok(Vec::new()));
     assert_eq!(cluster.renew_token(&created.hmac).0, ErrorCode::DelegationTokenOwnerMismatch);
     assert_eq!(cluster.expire_token(&Bytes::from_static(b"x")), ErrorCode::DelegationTokenNotFound);
-    cluster.grant(&crate::engine::access::acl::Acl {
+    cluster.grant(&crate::access::acl::Acl {
         principal: "User:other".to_owned(),
         ..allow(Operation::DescribeTokens, ResourceType::User, "User:app")
     });

@@ -3,21 +3,21 @@
 //! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker forwards requests to
 //! the controller, so the controller id is the one that the broker knows, or −1.
 
-use crate::engine::api::{BrokerApi, MetadataView, RequestContext, visible};
-use crate::engine::broker::Broker;
-use crate::engine::controller::image::{MetadataImage, TopicImage};
-use crate::engine::controller::record::PartitionState;
-use crate::engine::controller::topics;
-use crate::engine::io::Ctx;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, TopicId};
+use crate::api::{BrokerApi, MetadataView, RequestContext, visible};
+use crate::broker::Broker;
+use crate::controller::image::{MetadataImage, TopicImage};
+use crate::controller::record::PartitionState;
+use crate::controller::topics;
+use crate::io::Ctx;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::{BrokerId as WireBrokerId, MetadataRequest, MetadataResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
 use std::collections::BTreeSet;
 
 impl BrokerApi for MetadataRequest {

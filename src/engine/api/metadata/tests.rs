@@ -1,13 +1,9 @@
 //! Answers from the image: Metadata and its relatives, in every version that is served.
 
-use crate::engine::api::{ImageApi, MetadataView, metadata, visible};
-use crate::engine::config::{ClusterConfig, Timing};
-use crate::engine::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
-use crate::engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId, TopicId};
+use crate::api::{ImageApi, MetadataView, metadata, visible};
+use crate::config::{ClusterConfig, Timing};
+use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
+use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
 use bytes::BytesMut;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResult;
@@ -18,6 +14,10 @@ use kafka_protocol::messages::{
     ListConfigResourcesRequest, MetadataRequest, MetadataResponse, TopicName,
 };
 use kafka_protocol::protocol::{Encodable, StrBytes};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, TopicId};
 use uuid::Uuid;
 
 const SELF: BrokerId = BrokerId(1);

@@ -1,16 +1,13 @@
 //! Access control in the controller: ACLs (CreateAcls, key 30, and DeleteAcls, key 31, versions 1 to 3; `AclControlManager`), passwords
 //! (AlterUserScramCredentials, key 51, version 0, KIP-554; `ScramControlManager`) and delegation tokens (`tokens.rs`).
 
-use crate::engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
-use crate::engine::access::filter::AclFilter;
-use crate::engine::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
-use crate::engine::api::{AdminApi, ControllerApi};
-use crate::engine::controller::admin::AdminContext;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::MetadataRecord;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::sasl::{ITERATIONS_MIN, SaslMechanism};
+use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
+use crate::access::filter::AclFilter;
+use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
+use crate::api::{AdminApi, ControllerApi};
+use crate::controller::admin::AdminContext;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::MetadataRecord;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use kafka_protocol::messages::create_acls_request::AclCreation;
@@ -21,9 +18,12 @@ use kafka_protocol::messages::{
     DeleteAclsRequest, DeleteAclsResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::sasl::{ITERATIONS_MIN, SaslMechanism};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(in crate::engine) mod tokens;
+pub(crate) mod tokens;
 
 /// Why a part of a request was refused.
 type ApiError = (ErrorCode, String);

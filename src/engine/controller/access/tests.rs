@@ -1,11 +1,11 @@
 //! ACLs and passwords: what the controller accepts, and what its log restores.
 
 use super::*;
-use crate::engine::controller::harness::ControllerHarness;
-use crate::engine::controller::image::MetadataImage;
-use crate::protocol::api::ApiKey;
+use crate::controller::harness::ControllerHarness;
+use crate::controller::image::MetadataImage;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafkarium_protocol::api::ApiKey;
 
 fn cluster() -> ControllerHarness {
     let mut cluster = ControllerHarness::new(1);

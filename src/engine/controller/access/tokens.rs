@@ -2,20 +2,20 @@
 //! and 2) in the controller (KIP-48, `DelegationTokenControlManager`). The broker that received the request has already
 //! refused it if tokens are off or the client has not logged in (`api/delegation_tokens.rs`).
 
-use crate::engine::access::delegation::{DelegationToken, USER_TYPE, split_principal};
-use crate::engine::api::delegation_tokens::{token_requester, validate_create_token};
-use crate::engine::api::{AdminApi, ControllerApi, MetadataView, RequestContext};
-use crate::engine::controller::admin::AdminContext;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::MetadataRecord;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
+use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
+use crate::api::delegation_tokens::{token_requester, validate_create_token};
+use crate::api::{AdminApi, ControllerApi, MetadataView, RequestContext};
+use crate::controller::admin::AdminContext;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
 use kafka_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, ExpireDelegationTokenRequest,
     ExpireDelegationTokenResponse, RenewDelegationTokenRequest, RenewDelegationTokenResponse,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
 
 /// From this version on, a token can be for another user, and the response names both.
 const REQUESTER_FROM: i16 = 3;
@@ -27,7 +27,7 @@ fn text(text: &str) -> StrBytes {
 }
 
 /// The owner of a requested token: another user, or the requester.
-pub(in crate::engine) fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> String {
+pub(crate) fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> String {
     match request.owner_principal_name.as_deref().filter(|name| !name.is_empty()) {
         Some(name) => format!("{}:{name}", request.owner_principal_type.as_deref().unwrap_or(USER_TYPE)),
         None => requester.to_owned(),
@@ -35,7 +35,7 @@ pub(in crate::engine) fn token_owner(request: &CreateDelegationTokenRequest, req
 }
 
 /// The response without a token (`CreateDelegationTokenResponse.prepareResponse`).
-pub(in crate::engine) fn create_token_response(
+pub(crate) fn create_token_response(
     version: i16,
     error: ErrorCode,
     owner: &str,
@@ -183,7 +183,7 @@ impl ControllerApi for ExpireDelegationTokenRequest {
 }
 
 /// Removes the expired tokens (`sweepExpiredDelegationTokens`).
-pub(in crate::engine::controller) fn remove_expired(draft: &mut DecisionBuilder, now_ms: i64) {
+pub(in crate::controller) fn remove_expired(draft: &mut DecisionBuilder, now_ms: i64) {
     let tokens = draft.image.access.tokens.values();
     let ids: Vec<String> = tokens.filter(|token| token.is_expired(now_ms)).map(|token| token.id.clone()).collect();
     ids.into_iter().for_each(|id| draft.push(MetadataRecord::RemoveDelegationToken { id }));

@@ -8,19 +8,19 @@
 //! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a leader. No record is acknowledged there, so the eligible
 //! replicas stay complete, and they are kept.
 
-use crate::engine::controller::config_table::{self, ConfigScope, ConfigType, UpdateMode};
-use crate::engine::controller::configs::{self, DynamicConfigs};
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::engine::controller::{features, topics};
-use crate::engine::telemetry::subscriptions;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::controller::config_table::{self, ConfigScope, ConfigType, UpdateMode};
+use crate::controller::configs::{self, DynamicConfigs};
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::{ConfigResource, MetadataRecord};
+use crate::controller::{features, topics};
+use crate::telemetry::subscriptions;
 use kafka_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     alter_configs_response, incremental_alter_configs_response,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A refusal: the error code and the message.

@@ -1,15 +1,15 @@
 //! Changes of configurations: what is allowed, what is written, what else changes with it.
 
-use crate::engine::controller::harness::{ControllerHarness, ids};
-use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::record::{ConfigResource, MetadataRecord};
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use kafka_protocol::messages::{AlterConfigsRequest, IncrementalAlterConfigsRequest, alter_configs_request};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;

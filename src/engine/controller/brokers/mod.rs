@@ -9,21 +9,21 @@
 //! Deviation from Kafka: a broker that registers again with the same log directory proves that its old process has ended, because two processes
 //! cannot use one. So it is fenced before the session timeout; [`RESTART_GRACE_DIVISOR`] explains why not at once.
 
-use crate::engine::controller::damaged;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::image::{BrokerImage, MetadataImage};
-use crate::engine::controller::leaders::{self, PartitionSweep, SweepCause};
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::{
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse, RegisterBrokerRequest, RegisterBrokerResponse,
-};
+use crate::controller::damaged;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::image::{BrokerImage, MetadataImage};
+use crate::controller::leaders::{self, PartitionSweep, SweepCause};
+use crate::controller::record::MetadataRecord;
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use crate::time::Instant;
 use kafka_protocol::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, RegisterBrokerRequest, RegisterBrokerResponse,
+};
 use std::collections::BTreeMap;
 
 /// A broker that returns is fenced after this part of a session timeout, or as soon as all others have returned. Brokers that return together are fenced

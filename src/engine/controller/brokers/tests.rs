@@ -1,16 +1,16 @@
 //! The life cycle of brokers.
 
-use crate::engine::controller::BrokerRequest;
-use crate::engine::controller::brokers::check_broker_epoch;
-use crate::engine::controller::harness::{ControllerHarness, directory, ids};
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::observe::{ElectionReason, EventKind};
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::protocol::peer::{BrokerHeartbeatRequest, DamagedReplicas, PeerResponse, RegisterBrokerRequest};
+use crate::controller::BrokerRequest;
+use crate::controller::brokers::check_broker_epoch;
+use crate::controller::harness::{ControllerHarness, directory, ids};
+use crate::controller::record::MetadataRecord;
+use crate::observe::{ElectionReason, EventKind};
 use kafka_protocol::messages::UnregisterBrokerRequest;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_protocol::peer::{BrokerHeartbeatRequest, DamagedReplicas, PeerResponse, RegisterBrokerRequest};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -331,7 +331,7 @@ fn an_unregistered_broker_leaves_every_isr_and_elr() {
 
 #[test]
 fn blocks_of_producer_ids_do_not_overlap_and_need_a_current_broker() {
-    use crate::protocol::peer::AllocateProducerIdsRequest;
+    use kafkarium_protocol::peer::AllocateProducerIdsRequest;
     let mut cluster = ControllerHarness::with_brokers(1);
     let epoch = cluster.epoch_of(1);
     let mut allocate = |broker_epoch| {

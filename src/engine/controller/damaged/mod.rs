@@ -7,12 +7,12 @@
 //! Kafka has offline log directories (KIP-112), but no replicas that report missing records, and no leader of last resort except the last leader
 //! (KIP-966).
 
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::{DamagedReplica, MetadataRecord, PartitionState};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::protocol::peer::DamagedReplicas;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::{DamagedReplica, MetadataRecord, PartitionState};
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_protocol::peer::DamagedReplicas;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +107,7 @@ pub(super) fn leader_after_total_loss(
 
 /// A log on a broker whose partition the metadata does not know.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::engine) struct OrphanLog {
+pub(crate) struct OrphanLog {
     pub partition: PartitionId,
     /// The name of the topic.
     pub topic: String,

@@ -1,12 +1,12 @@
 //! The leader after damage, for every order in which brokers return.
 
 use super::*;
-use crate::engine::controller::harness::{ControllerHarness, directory, ids};
-use crate::engine::prng::Prng;
-use crate::protocol::api::ApiKey;
+use crate::controller::harness::{ControllerHarness, directory, ids};
+use crate::prng::Prng;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
 use std::collections::BTreeMap;
 
 const ORDERS: [[i32; 3]; 6] = [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]];

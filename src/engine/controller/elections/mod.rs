@@ -4,14 +4,14 @@
 //! As in Kafka's KRaft controller, the balance considers every partition and ignores the percentage (`leader.imbalance.per.broker.percentage` can be
 //! read, but has no effect).
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::partition_change::ElectionKind;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::config::ClusterConfig;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::partition_change::ElectionKind;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 /// The most elections in one decision (`QuorumController.MAX_ELECTIONS_PER_IMBALANCE`).
 const MAX_ELECTIONS: usize = 1_000;

@@ -1,15 +1,15 @@
 //! Elections on request and by timer.
 
-use crate::engine::controller::harness::{ControllerHarness, ids};
-use crate::engine::observe::{ElectionReason, EventKind};
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::controller::harness::{ControllerHarness, ids};
+use crate::observe::{ElectionReason, EventKind};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{ElectLeadersRequest, IncrementalAlterConfigsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;

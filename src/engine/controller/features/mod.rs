@@ -2,12 +2,12 @@
 //!
 //! Invariant: this release supports every finalized level; level 0 means "off".
 
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::protocol::error::ErrorCode;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::{ConfigResource, MetadataRecord};
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 
 /// A feature and the levels that are supported.

@@ -1,14 +1,14 @@
 //! Features: the levels of a new cluster, and their changes.
 
-use crate::engine::controller::features::{ELIGIBLE_LEADER_REPLICAS, FEATURES, METADATA_VERSION, STREAMS_VERSION};
-use crate::engine::controller::harness::{ControllerHarness, ids};
-use crate::engine::controller::record::ConfigResource;
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
+use crate::controller::features::{ELIGIBLE_LEADER_REPLICAS, FEATURES, METADATA_VERSION, STREAMS_VERSION};
+use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::record::ConfigResource;
 use kafka_protocol::messages::UpdateFeaturesRequest;
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
 
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;

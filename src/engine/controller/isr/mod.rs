@@ -3,13 +3,15 @@
 //! The order of the checks is Kafka's (`ReplicationControlManager.validateAlterPartitionData`) and matters: a leader with newer metadata than this
 //! controller has to find another controller, and one with older metadata has to update first.
 
-use crate::engine::controller::brokers::check_broker_epoch;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::record::PartitionState;
-use crate::engine::mutant::Mutant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
-use crate::protocol::peer::{AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult};
+use crate::controller::brokers::check_broker_epoch;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::record::PartitionState;
+use crate::mutant::Mutant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{
+    AlterPartitionItem, AlterPartitionRequest, AlterPartitionResponse, AlterPartitionResult,
+};
 
 /// Decides each partition on its own.
 pub(super) fn alter_partitions(draft: &mut DecisionBuilder, request: &AlterPartitionRequest) -> AlterPartitionResponse {

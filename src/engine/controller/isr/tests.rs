@@ -1,10 +1,10 @@
 //! AlterPartition, check by check, in Kafka's order.
 
-use crate::engine::controller::BrokerRequest;
-use crate::engine::controller::harness::{ControllerHarness, ids};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
-use crate::protocol::peer::{AlterPartitionItem, AlterPartitionRequest, PeerResponse};
+use crate::controller::BrokerRequest;
+use crate::controller::harness::{ControllerHarness, ids};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_protocol::peer::{AlterPartitionItem, AlterPartitionRequest, PeerResponse};
 use uuid::Uuid;
 
 /// Three brokers, a topic, and a valid request of its leader (1).

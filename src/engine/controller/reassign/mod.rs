@@ -3,13 +3,11 @@
 //! Invariants: new replicas are added first. Old ones are removed last, when all remaining replicas are in sync (`PartitionReassignmentReplicas`). A
 //! reassignment can be cancelled until then, if an old replica is in sync. No old replica is removed before.
 
-use crate::engine::controller::alter_configs::ApiError;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::image::{MetadataImage, TopicImage};
-use crate::engine::controller::record::PartitionState;
-use crate::engine::controller::topics::validate_assignment;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::controller::alter_configs::ApiError;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::image::{MetadataImage, TopicImage};
+use crate::controller::record::PartitionState;
+use crate::controller::topics::validate_assignment;
 use kafka_protocol::messages::alter_partition_reassignments_request::ReassignablePartition;
 use kafka_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
@@ -22,6 +20,8 @@ use kafka_protocol::messages::{
     ListPartitionReassignmentsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 /// AlterPartitionReassignments (key 45): each partition on its own.
 pub(super) fn alter_reassignments(

@@ -1,16 +1,16 @@
 //! Reassignments, completed and cancelled.
 
-use crate::engine::controller::harness::{ControllerHarness, ids};
-use crate::engine::observe::EventKind;
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::Response;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId};
+use crate::controller::harness::{ControllerHarness, ids};
+use crate::observe::EventKind;
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, BrokerId as WireBrokerId, ListPartitionReassignmentsRequest,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 fn reassign(
     cluster: &mut ControllerHarness,

@@ -5,18 +5,16 @@
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
-use crate::engine::controller::admin::AdminContext;
-use crate::engine::controller::alter_configs::{ApiError, validate_topic_configs};
-use crate::engine::controller::config_entries::{self, ConfigEntry};
-use crate::engine::controller::configs;
-use crate::engine::controller::decision_builder::DecisionBuilder;
-use crate::engine::controller::image::TopicImage;
-use crate::engine::controller::placement::ReplicaPlacer;
-use crate::engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use crate::engine::observe::{ElectionReason, EventKind};
-use crate::engine::prng::Prng;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, PartitionId, TopicId};
+use crate::controller::admin::AdminContext;
+use crate::controller::alter_configs::{ApiError, validate_topic_configs};
+use crate::controller::config_entries::{self, ConfigEntry};
+use crate::controller::configs;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::image::TopicImage;
+use crate::controller::placement::ReplicaPlacer;
+use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
+use crate::observe::{ElectionReason, EventKind};
+use crate::prng::Prng;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -27,6 +25,8 @@ use kafka_protocol::messages::{
     DeleteTopicsResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that one request may create (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).

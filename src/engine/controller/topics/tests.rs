@@ -1,13 +1,9 @@
 //! Topics: creation, growth, deletion, and Kafka's error codes.
 
-use crate::engine::controller::harness::{ControllerHarness, ids};
-use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::engine::controller::topics::{is_valid_name, validate_name};
-use crate::engine::observe::EventKind;
-use crate::protocol::api::ApiKey;
-use crate::protocol::codec::{RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::record::{ConfigResource, MetadataRecord};
+use crate::controller::topics::{is_valid_name, validate_name};
+use crate::observe::EventKind;
 use kafka_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use kafka_protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
@@ -18,6 +14,10 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 use uuid::Uuid;
 
 fn name(text: &str) -> TopicName {

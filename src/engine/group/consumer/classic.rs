@@ -2,16 +2,16 @@
 //! `classicGroupJoinToConsumerGroup` and similar methods). Their generation is their epoch. They join again whenever a
 //! member with the consumer protocol would get a new assignment.
 
-use crate::engine::config::ClusterConfig;
-use crate::engine::group::classic::CONSUMER_PROTOCOL_TYPE;
-use crate::engine::group::consumer::classic_conversion::to_topic_ids;
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::consumer::record::{ClassicMember, ConsumerMember, CurrentAssignment, MemberState};
-use crate::engine::group::consumer::update::ConsumerGroupUpdate;
-use crate::engine::group::member::JoinParams;
-use crate::engine::group::session::SyncParams;
-use crate::protocol::consumer_protocol::{Subscription, decode_subscription};
-use crate::protocol::error::ErrorCode;
+use crate::config::ClusterConfig;
+use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
+use crate::group::consumer::classic_conversion::to_topic_ids;
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::consumer::record::{ClassicMember, ConsumerMember, CurrentAssignment, MemberState};
+use crate::group::consumer::update::ConsumerGroupUpdate;
+use crate::group::member::JoinParams;
+use crate::group::session::SyncParams;
+use kafkarium_protocol::consumer_protocol::{Subscription, decode_subscription};
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// From this version on, a client gets a member id before it joins (KIP-394).

@@ -1,10 +1,10 @@
 //! Converts the subscriptions and assignments of classic members, which use topic names, to those of consumer groups,
 //! which use topic ids.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::consumer::record::Partitions;
-use crate::protocol::consumer_protocol::{decode_assignment, encode_assignment};
+use crate::controller::image::MetadataImage;
+use crate::group::consumer::record::Partitions;
 use bytes::Bytes;
+use kafkarium_protocol::consumer_protocol::{decode_assignment, encode_assignment};
 
 /// Converts partitions with topic names to topic ids. Omits unknown topics.
 pub fn to_topic_ids(named: &[(String, i32)], metadata: &MetadataImage) -> Partitions {

@@ -1,27 +1,27 @@
 //! The coordinator's loop for consumer groups: requests and timers come in, decisions are appended to the log, and
 //! responses wait until they are committed (KIP-848).
 
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, Rebalance};
-use crate::engine::group::consumer::heartbeat::{self, ConsumerHeartbeat, HeartbeatResult, LEAVE_EPOCH};
-use crate::engine::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
-use crate::engine::group::consumer::record::{ConsumerRecord, MemberState, Partitions};
-use crate::engine::group::consumer::timers::{GroupTimers, MemberTimer};
-use crate::engine::group::consumer::update::{ConsumerGroupUpdate, GroupEnv, GroupError};
-use crate::engine::group::consumer::{classic, classic_conversion, migration};
-use crate::engine::group::member::JoinParams;
-use crate::engine::group::record::GroupRecord;
-use crate::engine::group::responses::{self, JoinResult, join_error_response, text};
-use crate::engine::group::session::SyncParams;
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::{GroupFollowUp, GroupOutcome};
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::observe::GroupEvent;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
+use crate::coordinator::CoordinatorContext;
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, Rebalance};
+use crate::group::consumer::heartbeat::{self, ConsumerHeartbeat, HeartbeatResult, LEAVE_EPOCH};
+use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
+use crate::group::consumer::record::{ConsumerRecord, MemberState, Partitions};
+use crate::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::group::consumer::update::{ConsumerGroupUpdate, GroupEnv, GroupError};
+use crate::group::consumer::{classic, classic_conversion, migration};
+use crate::group::member::JoinParams;
+use crate::group::record::GroupRecord;
+use crate::group::responses::{self, JoinResult, join_error_response, text};
+use crate::group::session::SyncParams;
+use crate::group::shard::GroupShard;
+use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::io::{Ctx, RequestToken};
+use crate::observe::GroupEvent;
+use crate::time::Instant;
 use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupHeartbeatResponse, LeaveGroupResponse, SyncGroupResponse};
+use kafkarium_protocol::error::ErrorCode;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ impl GroupShard {
     }
 
     /// Handles a ConsumerGroupHeartbeat.
-    pub(in crate::engine) fn consumer_heartbeat(
+    pub(crate) fn consumer_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -277,12 +277,7 @@ impl GroupShard {
     }
 
     /// Handles expired timers of a consumer group's members.
-    pub(in crate::engine::group) fn on_consumers_due(
-        &mut self,
-        cx: &mut Ctx,
-        context: &mut CoordinatorContext,
-        id: &Arc<str>,
-    ) {
+    pub(in crate::group) fn on_consumers_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
         while let Some((member, timer)) = self.consumers.get_mut(id).and_then(|group| group.take_due(cx.now)) {
             if self.consumer_group(id).is_none_or(|image| image.member(&member).is_none()) {
                 continue;
@@ -298,7 +293,7 @@ impl GroupShard {
     }
 
     /// Handles a JoinGroup to a consumer group with members.
-    pub(in crate::engine::group) fn on_classic_join(
+    pub(in crate::group) fn on_classic_join(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -362,7 +357,7 @@ impl GroupShard {
     ///
     /// # Errors
     /// The error for the member; otherwise the response is sent.
-    pub(in crate::engine) fn on_classic_sync(
+    pub(crate) fn on_classic_sync(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -406,7 +401,7 @@ impl GroupShard {
     ///
     /// # Errors
     /// The error for the member.
-    pub(in crate::engine) fn on_classic_heartbeat(
+    pub(crate) fn on_classic_heartbeat(
         &mut self,
         cx: &Ctx,
         id: &Arc<str>,
@@ -437,7 +432,7 @@ impl GroupShard {
     }
 
     /// Handles a LeaveGroup to a consumer group: each member's error, in order. The response waits for the commit.
-    pub(in crate::engine) fn on_leave_group(
+    pub(crate) fn on_leave_group(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -466,7 +461,7 @@ impl GroupShard {
     }
 
     /// The tombstones of an empty consumer group that a classic one replaces.
-    pub(in crate::engine::group) fn consumer_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
+    pub(in crate::group) fn consumer_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
         let image = self.appended.group(id).map(|group| &group.consumer).filter(|image| !image.has_no_records());
         let consumer = |record: ConsumerRecord| GroupRecord::Consumer { group: Arc::clone(id), record };
         image.map(ConsumerGroupImage::tombstones).unwrap_or_default().into_iter().map(consumer).collect()

@@ -7,14 +7,14 @@
 //! Deviation from Kafka: a member that sends a heartbeat before it has taken over its new partitions has not revoked
 //! them (`is_taking_up`).
 
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
-use crate::engine::group::consumer::reconcile::difference;
-use crate::engine::group::consumer::record::{
+use crate::access::login::ClientIdentity;
+use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
+use crate::group::consumer::reconcile::difference;
+use crate::group::consumer::record::{
     ConsumerMember, ConsumerRecord, CurrentAssignment, MemberState, Partitions, iter_partitions,
 };
-use crate::engine::group::consumer::update::{ConsumerGroupUpdate, GroupError};
-use crate::protocol::error::ErrorCode;
+use crate::group::consumer::update::{ConsumerGroupUpdate, GroupError};
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -4,12 +4,12 @@
 //! Invariant: `owners` follows from the current assignments; while a compacted log is read, the last assignment of a
 //! partition counts. In an image from decisions no partition has two owners.
 
-use crate::engine::group::consumer::record::{
+use crate::group::consumer::record::{
     ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, Partitions, ResolvedRegex,
     iter_partitions,
 };
-use crate::engine::group::image::apply_entry;
-use crate::protocol::ids::TopicId;
+use crate::group::image::apply_entry;
+use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,20 +4,20 @@
 //!
 //! Invariant: members keep their partitions. The records of both groups change in one append.
 
-use crate::engine::config::{ClusterConfig, MigrationPolicy};
-use crate::engine::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
-use crate::engine::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::consumer::record::{
+use crate::config::{ClusterConfig, MigrationPolicy};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
+use crate::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::consumer::record::{
     ClassicMember, ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, iter_partitions,
 };
-use crate::engine::group::consumer::update::{ConsumerGroupUpdate, GroupError};
-use crate::engine::group::member::ClassicGroupMember;
-use crate::engine::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
-use crate::protocol::consumer_protocol::{decode_subscription, has_user_data};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::group::consumer::update::{ConsumerGroupUpdate, GroupError};
+use crate::group::member::ClassicGroupMember;
+use crate::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
 use bytes::Bytes;
+use kafkarium_protocol::consumer_protocol::{decode_subscription, has_user_data};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -4,10 +4,8 @@
 //! Invariant: a partition is assigned to a member only when no other member owns it or still has to revoke it. So no
 //! partition has two owners.
 
-use crate::engine::group::consumer::record::{
-    AssignmentEpochs, CurrentAssignment, MemberState, Partitions, iter_partitions,
-};
-use crate::protocol::ids::TopicId;
+use crate::group::consumer::record::{AssignmentEpochs, CurrentAssignment, MemberState, Partitions, iter_partitions};
+use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
 
 /// The input of a step.

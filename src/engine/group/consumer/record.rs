@@ -4,10 +4,10 @@
 //! Type 4 (the partitions of subscribed topics) was replaced by a hash in type 3; it is read and ignored. Kafka uses
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
-use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
-use crate::engine::group::record::encode_key;
-use crate::protocol::ids::TopicId;
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::group::record::encode_key;
 use bytes::{BufMut, Bytes, BytesMut};
+use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -79,7 +79,7 @@ pub enum MemberState {
 }
 
 impl MemberState {
-    pub(in crate::engine::group) fn number(self) -> u8 {
+    pub(in crate::group) fn number(self) -> u8 {
         match self {
             MemberState::Stable => 0,
             MemberState::UnrevokedPartitions => 1,
@@ -88,7 +88,7 @@ impl MemberState {
         }
     }
 
-    pub(in crate::engine::group) fn from_number(number: u8) -> MemberState {
+    pub(in crate::group) fn from_number(number: u8) -> MemberState {
         match number {
             0 => MemberState::Stable,
             1 => MemberState::UnrevokedPartitions,
@@ -200,7 +200,7 @@ impl ConsumerRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub(in crate::engine::group) fn read(
+    pub(in crate::group) fn read(
         kind: i16,
         key: &mut FieldReader,
         value: Option<&[u8]>,
@@ -223,14 +223,14 @@ impl ConsumerRecord {
     }
 }
 
-pub(in crate::engine::group) fn put_nullable(to: &mut BytesMut, text: Option<&Arc<str>>) {
+pub(in crate::group) fn put_nullable(to: &mut BytesMut, text: Option<&Arc<str>>) {
     match text {
         Some(text) => put_string(to, text),
         None => put_varint(to, 0),
     }
 }
 
-pub(in crate::engine::group) fn write_names(to: &mut BytesMut, names: &BTreeSet<Arc<str>>) {
+pub(in crate::group) fn write_names(to: &mut BytesMut, names: &BTreeSet<Arc<str>>) {
     put_length(to, names.len());
     for name in names {
         put_string(to, name);
@@ -274,7 +274,7 @@ fn write_member(to: &mut BytesMut, member: &ConsumerMember) {
 }
 
 /// Writes partitions, with their assignment epochs if the record has them.
-pub(in crate::engine::group) fn write_partitions(
+pub(in crate::group) fn write_partitions(
     to: &mut BytesMut,
     partitions: &Partitions,
     assignment_epochs: Option<&AssignmentEpochs>,
@@ -321,7 +321,7 @@ fn read_epoch(from: &mut FieldReader) -> Result<GroupEpoch, MalformedRecordError
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
-pub(in crate::engine::group) fn read_names(from: &mut FieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
+pub(in crate::group) fn read_names(from: &mut FieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
     (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.string()).collect()
 }
 
@@ -360,7 +360,7 @@ fn read_classic(from: &mut FieldReader) -> Result<Option<ClassicMember>, Malform
 }
 
 /// Reads partitions. Their assignment epochs, if the record has them, go to `assignment_epochs`.
-pub(in crate::engine::group) fn read_partitions(
+pub(in crate::group) fn read_partitions(
     from: &mut FieldReader,
     assignment_epochs: &mut AssignmentEpochs,
 ) -> Result<Partitions, MalformedRecordError> {
@@ -383,7 +383,7 @@ pub(in crate::engine::group) fn read_partitions(
     Ok(partitions)
 }
 
-pub(in crate::engine::group) fn read_numbers(from: &mut FieldReader) -> Result<Vec<i32>, MalformedRecordError> {
+pub(in crate::group) fn read_numbers(from: &mut FieldReader) -> Result<Vec<i32>, MalformedRecordError> {
     (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.int32()).collect()
 }
 
@@ -426,7 +426,7 @@ fn read_regex(from: &mut FieldReader) -> Result<ResolvedRegex, MalformedRecordEr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::group::record::GroupRecord;
+    use crate::group::record::GroupRecord;
 
     fn partitions() -> Partitions {
         Partitions::from([(TopicId(Uuid::from_u128(7)), BTreeSet::from([1, 300]))])

@@ -2,9 +2,9 @@
 //!
 //! Deviation from Kafka: internal topics are subscribed to by name only.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::topics::is_internal;
-use crate::engine::pattern;
+use crate::controller::image::MetadataImage;
+use crate::controller::topics::is_internal;
+use crate::pattern;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ pub fn resolve(expression: &str, metadata: &MetadataImage) -> Result<BTreeSet<Ar
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::group::OFFSETS_TOPIC;
-    use crate::protocol::ids::TopicId;
+    use crate::group::OFFSETS_TOPIC;
+    use kafkarium_protocol::ids::TopicId;
     use uuid::Uuid;
 
     fn resolved(expression: &str) -> Result<Vec<String>, String> {

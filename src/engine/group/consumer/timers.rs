@@ -1,10 +1,10 @@
 //! The part of a consumer group's state that is not in its records: timers, the last known topics, and the latest
 //! rebalances. It is lost with the coordinator; the next one starts a session for each member.
 
-use crate::engine::group::classic::Rebalance;
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::consumer::record::MemberState;
-use crate::engine::time::Instant;
+use crate::group::classic::Rebalance;
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::consumer::record::MemberState;
+use crate::time::Instant;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 

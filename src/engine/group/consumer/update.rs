@@ -4,23 +4,23 @@
 //! The steps are those of Kafka's `GroupMetadataManager`: a change of members, subscriptions or topics raises the group
 //! epoch and computes target assignments, and each member moves to its target with its heartbeats.
 
-use crate::engine::access::acl::Operation;
-use crate::engine::access::rules::Authorizer;
-use crate::engine::config::ClusterConfig;
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::consumer::assignor::{Assignor, MemberSpec};
-use crate::engine::group::consumer::heartbeat::ConsumerHeartbeat;
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::group::consumer::reconcile::ReconcileStep;
-use crate::engine::group::consumer::record::{
+use crate::access::acl::Operation;
+use crate::access::rules::Authorizer;
+use crate::config::ClusterConfig;
+use crate::controller::image::MetadataImage;
+use crate::group::consumer::assignor::{Assignor, MemberSpec};
+use crate::group::consumer::heartbeat::ConsumerHeartbeat;
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::group::consumer::reconcile::ReconcileStep;
+use crate::group::consumer::record::{
     ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, Partitions, ResolvedRegex,
 };
-use crate::engine::group::consumer::regex;
-use crate::engine::group::image::metadata_hash;
-use crate::engine::group::record::GroupRecord;
-use crate::engine::mutant::Mutant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::group::consumer::regex;
+use crate::group::image::metadata_hash;
+use crate::group::record::GroupRecord;
+use crate::mutant::Mutant;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 //! fewer members than partitions each partition has one member; otherwise members share partitions. Members keep their
 //! partitions as far as possible.
 
-use crate::engine::group::consumer::record::{Partitions, iter_partitions};
-use crate::protocol::ids::TopicId;
+use crate::group::consumer::record::{Partitions, iter_partitions};
+use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

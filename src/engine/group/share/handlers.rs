@@ -1,24 +1,24 @@
 //! The coordinator's loop for share groups: members join, send heartbeats, leave or time out. Responses wait until they
 //! are committed (KIP-932).
 
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::classic::Rebalance;
-use crate::engine::group::consumer::heartbeat::LEAVE_EPOCH;
-use crate::engine::group::consumer::record::Partitions;
-use crate::engine::group::consumer::timers::{GroupTimers, MemberTimer};
-use crate::engine::group::consumer::update::GroupError;
-use crate::engine::group::responses::text;
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::share::image::ShareGroupImage;
-use crate::engine::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
-use crate::engine::group::{GroupFollowUp, GroupOutcome};
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::observe::GroupEvent;
-use crate::engine::share::settings::share_group_config;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
+use crate::coordinator::CoordinatorContext;
+use crate::group::classic::Rebalance;
+use crate::group::consumer::heartbeat::LEAVE_EPOCH;
+use crate::group::consumer::record::Partitions;
+use crate::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::group::consumer::update::GroupError;
+use crate::group::responses::text;
+use crate::group::shard::GroupShard;
+use crate::group::share::image::ShareGroupImage;
+use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
+use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::io::{Ctx, RequestToken};
+use crate::observe::GroupEvent;
+use crate::share::settings::share_group_config;
+use crate::time::Instant;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
@@ -64,7 +64,7 @@ impl GroupShard {
     }
 
     /// Handles a ShareGroupHeartbeat.
-    pub(in crate::engine) fn share_heartbeat(
+    pub(crate) fn share_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -207,12 +207,7 @@ impl GroupShard {
     }
 
     /// Handles expired timers of a share group's members.
-    pub(in crate::engine::group) fn on_shares_due(
-        &mut self,
-        cx: &mut Ctx,
-        context: &mut CoordinatorContext,
-        id: &Arc<str>,
-    ) {
+    pub(in crate::group) fn on_shares_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
         while let Some((member, timer)) = self.shares.get_mut(id).and_then(|group| group.timers.take_due(cx.now)) {
             if self.share_group(id).is_none_or(|image| image.member(&member).is_none()) {
                 continue;

@@ -1,10 +1,10 @@
 //! The state of a share group in its records: its epoch, its members with their partitions, and the partitions with a
 //! state. Only [`ShareGroupImage::apply`] changes it.
 
-use crate::engine::group::consumer::record::{GroupEpoch, Partitions};
-use crate::engine::group::image::apply_entry;
-use crate::engine::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata};
-use crate::protocol::ids::PartitionId;
+use crate::group::consumer::record::{GroupEpoch, Partitions};
+use crate::group::image::apply_entry;
+use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata};
+use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

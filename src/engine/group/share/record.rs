@@ -1,14 +1,14 @@
 //! The records of share groups, byte for byte as Kafka 4.2 writes them: types 10 to 15 of `__consumer_offsets`. Their
 //! keys have the old encoding, their values are flexible from version 0 on.
 
-use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
-use crate::engine::group::consumer::record::{
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::group::consumer::record::{
     AssignmentEpochs, GroupEpoch, Partitions, put_nullable, read_names, read_numbers, read_partitions, write_names,
     write_partitions,
 };
-use crate::engine::group::record::encode_key;
-use crate::protocol::ids::TopicId;
+use crate::group::record::encode_key;
 use bytes::{BufMut, Bytes, BytesMut};
+use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
@@ -142,7 +142,7 @@ impl ShareGroupRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub(in crate::engine::group) fn read(
+    pub(in crate::group) fn read(
         kind: i16,
         key: &mut FieldReader,
         value: Option<&[u8]>,
@@ -235,7 +235,7 @@ fn read_states(from: &mut FieldReader) -> Result<StatePartitionMetadata, Malform
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::group::record::GroupRecord;
+    use crate::group::record::GroupRecord;
 
     fn sample_records() -> Vec<ShareGroupRecord> {
         let id = TopicId(Uuid::from_u128(7));

@@ -2,17 +2,17 @@
 //! administrators while the group has no members, and deleted with the group. Share coordinators store these states;
 //! this module decides the requests to them, and handles the responses.
 
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::record::GroupRecord;
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::share::record::{ShareGroupRecord, StateTopic, StateTopics};
-use crate::engine::group::{GroupFollowUp, GroupOutcome};
-use crate::engine::io::Ctx;
-use crate::engine::observe::GroupEvent;
-use crate::engine::share::state_operations::{ShareOperation, ShareOperationKind};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
+use crate::coordinator::CoordinatorContext;
+use crate::group::record::GroupRecord;
+use crate::group::shard::GroupShard;
+use crate::group::share::record::{ShareGroupRecord, StateTopic, StateTopics};
+use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::io::Ctx;
+use crate::observe::GroupEvent;
+use crate::share::state_operations::{ShareOperation, ShareOperationKind};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ impl GroupShard {
     }
 
     /// States were initialized, or their coordinators refused: the next heartbeat requests missing ones again.
-    pub(in crate::engine) fn on_states_initialized(
+    pub(crate) fn on_states_initialized(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -84,7 +84,7 @@ impl GroupShard {
     }
 
     /// The states of some topics were deleted, or their deletion failed.
-    pub(in crate::engine) fn on_states_deleted(
+    pub(crate) fn on_states_deleted(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -107,7 +107,7 @@ impl GroupShard {
     ///
     /// # Errors
     /// `GROUP_ID_NOT_FOUND` or `NON_EMPTY_GROUP`.
-    pub(in crate::engine) fn check_share_group_empty(&self, id: &str) -> Result<(), ErrorCode> {
+    pub(crate) fn check_share_group_empty(&self, id: &str) -> Result<(), ErrorCode> {
         let image = self.share_group(id).ok_or(ErrorCode::GroupIdNotFound)?;
         if image.members().len() == 0 { Ok(()) } else { Err(ErrorCode::NonEmptyGroup) }
     }
@@ -116,7 +116,7 @@ impl GroupShard {
     ///
     /// # Errors
     /// `GROUP_ID_NOT_FOUND` if the name belongs to a group of another type, or `NON_EMPTY_GROUP`.
-    pub(in crate::engine) fn check_share_offsets_alterable(&self, id: &str) -> Result<(), ErrorCode> {
+    pub(crate) fn check_share_offsets_alterable(&self, id: &str) -> Result<(), ErrorCode> {
         match self.share_group(id) {
             None if !self.is_other_kind(id) => Ok(()),
             _ => self.check_share_group_empty(id),
@@ -124,7 +124,7 @@ impl GroupShard {
     }
 
     /// Raises the group epoch, with which states are initialized again.
-    pub(in crate::engine) fn set_share_offsets(
+    pub(crate) fn set_share_offsets(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -157,7 +157,7 @@ impl GroupShard {
 
     /// Deletes the states of a share group in some topics. Writes its record about states again, which only a coordinator
     /// that was not replaced can commit.
-    pub(in crate::engine) fn delete_states(
+    pub(crate) fn delete_states(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -175,7 +175,7 @@ impl GroupShard {
     }
 
     /// The states of a share group are deleted: deletes the group too.
-    pub(in crate::engine) fn finish_share_deletion(
+    pub(crate) fn finish_share_deletion(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -199,11 +199,7 @@ impl GroupShard {
     }
 
     /// Removes the states of deleted topics.
-    pub(in crate::engine::group) fn remove_deleted_topic_states(
-        &mut self,
-        cx: &mut Ctx,
-        context: &mut CoordinatorContext,
-    ) {
+    pub(in crate::group) fn remove_deleted_topic_states(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         let ids: Vec<Arc<str>> = self.shares.keys().cloned().collect();
         for id in ids {
             let Some(image) = self.share_group(&id) else { continue };

@@ -1,18 +1,16 @@
 //! A decision about a share group in progress: the resulting group, and its records (Kafka's
 //! `GroupMetadataManager.shareGroupHeartbeat`). Nothing of it is valid before the records are appended.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::group::consumer::record::{GroupEpoch, Partitions};
-use crate::engine::group::consumer::update::GroupError;
-use crate::engine::group::image::metadata_hash;
-use crate::engine::group::record::GroupRecord;
-use crate::engine::group::share::assignor::{self, ShareMemberSpec};
-use crate::engine::group::share::image::ShareGroupImage;
-use crate::engine::group::share::record::{
-    ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata, StateTopic,
-};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
+use crate::controller::image::MetadataImage;
+use crate::group::consumer::record::{GroupEpoch, Partitions};
+use crate::group::consumer::update::GroupError;
+use crate::group::image::metadata_hash;
+use crate::group::record::GroupRecord;
+use crate::group::share::assignor::{self, ShareMemberSpec};
+use crate::group::share::image::ShareGroupImage;
+use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata, StateTopic};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

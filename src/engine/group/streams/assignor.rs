@@ -6,8 +6,8 @@
 //!
 //! Not here: client tags (racks of standbys) and warm-up tasks, which Kafka 4.2 does not have either.
 
-use crate::engine::group::streams::record::{TaskSet, Tasks};
-use crate::engine::group::streams::topics::ConfiguredTopology;
+use crate::group::streams::record::{TaskSet, Tasks};
+use crate::group::streams::topics::ConfiguredTopology;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -170,7 +170,7 @@ fn assign_standby(state: &mut AssignmentState, tasks: &[TaskId], standbys: usize
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::group::streams::record::tests::tasks;
+    use crate::group::streams::record::tests::tasks;
 
     fn topology(all: &[(&str, i32)], stateful: &[&str]) -> ConfiguredTopology {
         ConfiguredTopology {

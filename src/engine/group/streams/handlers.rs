@@ -1,27 +1,27 @@
 //! The coordinator's loop for Streams groups: requests and timers come in, decisions are appended to the log, and
 //! responses wait until they are committed.
 
-use crate::engine::controller::configs::{StreamsGroupSettings, streams_group_settings};
-use crate::engine::coordinator::CoordinatorContext;
-use crate::engine::group::classic::GroupState;
-use crate::engine::group::consumer::record::MemberState;
-use crate::engine::group::consumer::timers::{GroupTimers, MemberTimer};
-use crate::engine::group::consumer::update::{GroupEnv, GroupError};
-use crate::engine::group::record::GroupRecord;
-use crate::engine::group::responses::text;
-use crate::engine::group::shard::GroupShard;
-use crate::engine::group::streams::image::{StreamsGroupImage, StreamsGroupState};
-use crate::engine::group::streams::record::{StreamsMember, StreamsRecord, TaskSet, Tasks};
-use crate::engine::group::streams::topics::ConfiguredTopology;
-use crate::engine::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
-use crate::engine::group::{GroupFollowUp, GroupOutcome};
-use crate::engine::io::{Ctx, RequestToken};
-use crate::engine::observe::GroupEvent;
-use crate::engine::time::Instant;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::StreamsGroupHeartbeatResponse;
-use crate::protocol::messages::streams::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
+use crate::controller::configs::{StreamsGroupSettings, streams_group_settings};
+use crate::coordinator::CoordinatorContext;
+use crate::group::classic::GroupState;
+use crate::group::consumer::record::MemberState;
+use crate::group::consumer::timers::{GroupTimers, MemberTimer};
+use crate::group::consumer::update::{GroupEnv, GroupError};
+use crate::group::record::GroupRecord;
+use crate::group::responses::text;
+use crate::group::shard::GroupShard;
+use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
+use crate::group::streams::record::{StreamsMember, StreamsRecord, TaskSet, Tasks};
+use crate::group::streams::topics::ConfiguredTopology;
+use crate::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
+use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::io::{Ctx, RequestToken};
+use crate::observe::GroupEvent;
+use crate::time::Instant;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::StreamsGroupHeartbeatResponse;
+use kafkarium_protocol::messages::streams::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -104,7 +104,7 @@ impl GroupShard {
     }
 
     /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
-    pub(in crate::engine) fn streams_heartbeat(
+    pub(crate) fn streams_heartbeat(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -321,12 +321,7 @@ impl GroupShard {
     }
 
     /// Handles expired timers of a Streams group's members.
-    pub(in crate::engine::group) fn on_streams_due(
-        &mut self,
-        cx: &mut Ctx,
-        context: &mut CoordinatorContext,
-        id: &Arc<str>,
-    ) {
+    pub(in crate::group) fn on_streams_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
         while let Some((member, timer)) = self.streams.get_mut(id).and_then(|group| group.timers.take_due(cx.now)) {
             let is_in =
                 |shard: &GroupShard| shard.streams_group(id).is_some_and(|image| image.member(&member).is_some());
@@ -345,7 +340,7 @@ impl GroupShard {
     }
 
     /// The tombstones of an empty Streams group that another group replaces.
-    pub(in crate::engine::group) fn streams_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
+    pub(in crate::group) fn streams_group_tombstones(&self, id: &Arc<str>) -> Vec<GroupRecord> {
         let image = self.appended.group(id).map(|group| &group.streams).filter(|image| !image.has_no_records());
         let of_streams = |record: StreamsRecord| GroupRecord::Streams { group: Arc::clone(id), record };
         image.map(StreamsGroupImage::tombstones).unwrap_or_default().into_iter().map(of_streams).collect()

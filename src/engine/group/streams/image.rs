@@ -1,12 +1,12 @@
 //! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members, their target and
 //! current tasks. Only [`StreamsGroupImage::apply`] changes it.
 
-use crate::engine::group::consumer::record::MemberState;
-use crate::engine::group::image::apply_entry;
-use crate::engine::group::streams::record::{
+use crate::group::consumer::record::MemberState;
+use crate::group::image::apply_entry;
+use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskSet,
 };
-use crate::protocol::messages::streams::Topology;
+use kafkarium_protocol::messages::streams::Topology;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

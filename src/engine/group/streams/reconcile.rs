@@ -4,9 +4,9 @@
 //! Invariant: an active task is assigned to a member only when no other member runs it or still has to revoke it. A
 //! process never has two copies of a task.
 
-use crate::engine::group::consumer::record::MemberState;
-use crate::engine::group::streams::image::StreamsGroupImage;
-use crate::engine::group::streams::record::{StreamsAssignment, TaskRole, TaskSet, Tasks};
+use crate::group::consumer::record::MemberState;
+use crate::group::streams::image::StreamsGroupImage;
+use crate::group::streams::record::{StreamsAssignment, TaskRole, TaskSet, Tasks};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -126,7 +126,7 @@ pub fn reconcile_step(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::group::streams::record::tests::tasks;
+    use crate::group::streams::record::tests::tasks;
 
     fn active(numbers: &[i32]) -> TaskSet {
         let all: &[(&str, &[i32])] = if numbers.is_empty() { &[] } else { &[("0", numbers)] };

@@ -3,12 +3,12 @@
 //!
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
-use crate::engine::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
-use crate::engine::group::consumer::record::{MemberState, put_nullable, read_numbers};
-use crate::engine::group::record::encode_key;
-use crate::protocol::messages::WireField;
-use crate::protocol::messages::streams::Topology;
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::group::consumer::record::{MemberState, put_nullable, read_numbers};
+use crate::group::record::encode_key;
 use bytes::{BufMut, Bytes, BytesMut};
+use kafkarium_protocol::messages::WireField;
+use kafkarium_protocol::messages::streams::Topology;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -177,7 +177,7 @@ impl StreamsRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub(in crate::engine::group) fn read(
+    pub(in crate::group) fn read(
         kind: i16,
         key: &mut FieldReader,
         value: Option<&[u8]>,
@@ -368,9 +368,9 @@ fn read_current(from: &mut FieldReader) -> Result<StreamsAssignment, MalformedRe
 }
 
 #[cfg(test)]
-pub(in crate::engine::group) mod tests {
+pub(in crate::group) mod tests {
     use super::*;
-    use crate::engine::group::record::GroupRecord;
+    use crate::group::record::GroupRecord;
 
     /// Tasks of subtopologies.
     pub fn tasks(all: &[(&str, &[i32])]) -> Tasks {

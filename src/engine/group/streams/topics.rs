@@ -9,14 +9,14 @@
 //!
 //! Copartitioned topics need the same number of partitions; repartition topics adapt to the others.
 
-use crate::engine::controller::image::MetadataImage;
-use crate::engine::controller::topics::{is_internal, is_valid_name};
-use crate::engine::group::consumer::update::GroupError;
-use crate::engine::group::image::metadata_hash;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::streams::{Subtopology, TopicInfo, Topology};
+use crate::controller::image::MetadataImage;
+use crate::controller::topics::{is_internal, is_valid_name};
+use crate::group::consumer::update::GroupError;
+use crate::group::image::metadata_hash;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::streams::{Subtopology, TopicInfo, Topology};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -168,7 +168,7 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
 }
 
 fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
-    let config = |pair: &crate::protocol::messages::streams::KeyValue| {
+    let config = |pair: &kafkarium_protocol::messages::streams::KeyValue| {
         CreatableTopicConfig::default().with_name(pair.key.clone()).with_value(Some(pair.value.clone()))
     };
     CreatableTopic::default()

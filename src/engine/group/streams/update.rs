@@ -2,20 +2,20 @@
 //! members, topology, topics or settings raises the group epoch and computes target assignments, and each member moves
 //! to its target with its heartbeats.
 
-use crate::engine::access::acl::Operation::{Create, Describe};
-use crate::engine::access::login::ClientIdentity;
-use crate::engine::access::rules::Authorizer;
-use crate::engine::group::consumer::update::{GroupEnv, GroupError};
-use crate::engine::group::record::GroupRecord;
-use crate::engine::group::streams::assignor::{StreamsMemberSpec, assign};
-use crate::engine::group::streams::image::StreamsGroupImage;
-use crate::engine::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
-use crate::engine::group::streams::record::{
+use crate::access::acl::Operation::{Create, Describe};
+use crate::access::login::ClientIdentity;
+use crate::access::rules::Authorizer;
+use crate::group::consumer::update::{GroupEnv, GroupError};
+use crate::group::record::GroupRecord;
+use crate::group::streams::assignor::{StreamsMemberSpec, assign};
+use crate::group::streams::image::StreamsGroupImage;
+use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
+use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskRole, TaskSet,
 };
-use crate::engine::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::streams::Topology;
+use crate::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::streams::Topology;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,14 +2,14 @@
 //! and responses.
 
 use super::{Cluster, GROUP, TOPIC, text};
-use crate::engine::group::consumer::image::ConsumerGroupState;
-use crate::engine::group::snapshot::GroupSnapshot;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::group::consumer::image::ConsumerGroupState;
+use crate::group::snapshot::GroupSnapshot;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A client's partitions by topic.

@@ -4,14 +4,14 @@
 
 use super::consumers::{Consumer, OwnedPartitions};
 use super::{Cluster, GROUP, TOPIC, text};
-use crate::engine::config::MigrationPolicy;
-use crate::engine::group::consumer::image::ConsumerGroupImage;
-use crate::engine::prng::Prng;
-use crate::protocol::codec::Request;
-use crate::protocol::consumer_protocol::decode_assignment;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
+use crate::config::MigrationPolicy;
+use crate::group::consumer::image::ConsumerGroupImage;
+use crate::prng::Prng;
 use kafka_protocol::messages as m;
+use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::consumer_protocol::decode_assignment;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {

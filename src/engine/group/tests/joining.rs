@@ -1,11 +1,11 @@
 //! Tests joining, rebalances, session timeouts, static members, fencing.
 
 use super::{Cluster, text};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
 
 fn error_code(response: &m::JoinGroupResponse) -> ErrorCode {
     ErrorCode::from_code(response.error_code)

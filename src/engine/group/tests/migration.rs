@@ -2,13 +2,13 @@
 
 use super::consumers::{Consumer, settle};
 use super::{Cluster, TOPIC, text};
-use crate::engine::config::MigrationPolicy;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
-use crate::protocol::error::ErrorCode;
+use crate::config::MigrationPolicy;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
+use kafkarium_protocol::error::ErrorCode;
 
 /// An assignment of the topic's partitions.
 fn assignment(partitions: &[i32]) -> Bytes {

@@ -9,29 +9,29 @@ mod migration;
 mod offsets;
 mod streams;
 
-use crate::engine::broker::Broker;
-use crate::engine::config::{BrokerConfig, ClusterConfig, Timing};
-use crate::engine::group::OFFSETS_TOPIC;
-use crate::engine::group::shard::GroupShard;
-use crate::engine::io::{Ctx, Effect, Input, RequestToken};
-use crate::engine::observe::EventKind;
-use crate::engine::testing::Harness;
-use crate::engine::time::Instant;
-use crate::protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId};
+use crate::broker::Broker;
+use crate::config::{BrokerConfig, ClusterConfig, Timing};
+use crate::group::OFFSETS_TOPIC;
+use crate::group::shard::GroupShard;
+use crate::io::{Ctx, Effect, Input, RequestToken};
+use crate::observe::EventKind;
+use crate::testing::Harness;
+use crate::time::Instant;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use std::collections::{BTreeMap, VecDeque};
 
 const ME: BrokerId = BrokerId(1);
 const GROUP: &str = "billing";
 const TOPIC: &str = "orders";
 
-pub(in crate::engine) fn text(text: &str) -> StrBytes {
+pub(crate) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
@@ -40,7 +40,7 @@ fn group() -> m::GroupId {
 }
 
 /// A cluster with a single broker.
-pub(in crate::engine) struct Cluster {
+pub(crate) struct Cluster {
     pub broker: Broker,
     harness: Harness,
     config: BrokerConfig,
@@ -394,7 +394,7 @@ fn clients_can_only_delete_the_internal_topic() {
     let image = cluster.broker.image();
     let topic = image.topic_by_name(OFFSETS_TOPIC).expect("the topic");
     assert_eq!(topic.partitions.len(), 2);
-    let policy = crate::engine::controller::record::ConfigResource::Topic(OFFSETS_TOPIC.to_owned());
+    let policy = crate::controller::record::ConfigResource::Topic(OFFSETS_TOPIC.to_owned());
     assert_eq!(image.config(&policy, "cleanup.policy"), Some("compact"));
     let grow = m::create_partitions_request::CreatePartitionsTopic::default()
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))
@@ -404,7 +404,7 @@ fn clients_can_only_delete_the_internal_topic() {
         panic!("an answer")
     };
     assert_eq!(grown.results[0].error_code, ErrorCode::InvalidTopicException.code());
-    let batch = crate::protocol::records::BatchBuilder::new().value(1, b"mine").build().expect("a batch");
+    let batch = kafkarium_protocol::records::BatchBuilder::new().value(1, b"mine").build().expect("a batch");
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch.to_bytes()));
     let data = m::produce_request::TopicProduceData::default()
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))

@@ -1,16 +1,16 @@
 //! Tests committed offsets: checks, responses, deletion, and restarts.
 
 use super::{Cluster, GROUP, TOPIC, group, text};
-use crate::engine::group::offsets::lag;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::TopicId;
-use crate::protocol::topic_ids::{id_to_name, name_to_id};
+use crate::group::offsets::lag;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{
     OffsetFetchRequestGroup, OffsetFetchRequestTopic, OffsetFetchRequestTopics,
 };
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::topic_ids::{id_to_name, name_to_id};
 
 #[test]
 fn lag_is_never_below_zero() {

@@ -1,13 +1,13 @@
 //! Tests Streams groups (KIP-1071): internal topics, tasks, members, and responses.
 
 use super::{Cluster, GROUP, TOPIC, text};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::messages::streams::{KeyValue, Subtopology, TaskIds, TopicInfo, Topology};
-use crate::protocol::messages::{
+use kafka_protocol::messages as m;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::streams::{KeyValue, Subtopology, TaskIds, TopicInfo, Topology};
+use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
 };
-use kafka_protocol::messages as m;
 
 const COUNTS: &str = "shop-counts-changelog";
 const BY_CITY: &str = "shop-city-repartition";
@@ -130,7 +130,7 @@ fn internal_topics_are_created_before_tasks_are_assigned() {
     let image = cluster.broker.image();
     for (name, policy) in [(COUNTS, "compact"), (BY_CITY, "delete")] {
         assert_eq!(image.topic_by_name(name).map(|topic| topic.partitions.len()), Some(2));
-        let resource = crate::engine::controller::record::ConfigResource::Topic(name.to_owned());
+        let resource = crate::controller::record::ConfigResource::Topic(name.to_owned());
         assert_eq!(image.config(&resource, "cleanup.policy"), Some(policy));
     }
     let mut after = cluster.assert_replay_equals_live();

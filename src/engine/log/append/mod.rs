@@ -6,15 +6,15 @@
 //!
 //! Deviation from Kafka: batches keep the producer's compression. `docs/compatibility.md` has the other differences.
 
-use crate::engine::config::{TimestampType, TopicConfig};
-use crate::engine::io::{Ctx, StorageOp};
-use crate::engine::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::engine::log::producer_state::{EndTxnMarker, ProducerStateError, UnresolvedMarker};
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::PartitionId;
+use crate::config::{TimestampType, TopicConfig};
+use crate::io::{Ctx, StorageOp};
+use crate::log::partition_log::{BatchFingerprint, PartitionLog};
+use crate::log::producer_state::{EndTxnMarker, ProducerStateError, UnresolvedMarker};
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 
 mod validation;
 

@@ -1,12 +1,12 @@
 //! Each rule of appending, by what a client or a follower would see.
 
 use super::*;
-use crate::engine::io::Effect;
-use crate::engine::log::testing::{
+use crate::io::Effect;
+use crate::log::testing::{
     LOG, NOW_MS, TestLog, batch_at_times, idempotent_batch, marker, plain_batch, transactional_batch,
 };
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::records::BatchBuilder;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::records::BatchBuilder;
 
 /// A batch with a header that no builder makes, sealed so that its CRC is right.
 fn edit_header(batch: Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
@@ -171,7 +171,7 @@ fn a_replica_that_starts_within_a_batch_appends_all_of_it() {
     follower
         .harness
         .step(|cx| {
-            log.reset(cx, 4, crate::engine::observe::TruncationReason::OutOfRange);
+            log.reset(cx, 4, crate::observe::TruncationReason::OutOfRange);
             log.append_as_follower(cx, batches)
         })
         .expect("appended");
@@ -204,7 +204,7 @@ fn the_metadata_log_is_synced_and_has_no_limit_of_size() {
     let mut one = TestLog::with_config(TopicConfig { max_message_bytes: 10, ..TopicConfig::default() });
     one.log = one
         .harness
-        .step(|cx| PartitionLog::create(cx, crate::protocol::ids::LogId::METADATA, PartitionId::METADATA, "m"));
+        .step(|cx| PartitionLog::create(cx, kafkarium_protocol::ids::LogId::METADATA, PartitionId::METADATA, "m"));
     one.harness.take_effects();
     one.append_internal(1, vec![plain_batch(3)]).expect("appended");
     assert!(matches!(one.harness.take_effects()[0], Effect::Persist { sync: true, .. }));

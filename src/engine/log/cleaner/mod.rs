@@ -11,18 +11,18 @@
 //!
 //! Not here: which log is compacted next (`replica/cleaner.rs`), and the bytes of a batch (`protocol/records/filter.rs`).
 
-use crate::engine::config::TopicConfig;
-use crate::engine::io::{Ctx, ReadError, StorageOp};
-use crate::engine::log::partition_log::PartitionLog;
-use crate::engine::log::producer_state::EndTxnMarker;
-use crate::engine::log::transactions::AbortedTransaction;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::EventKind;
-use crate::engine::time::WallTime;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::ids::LogId;
-use crate::protocol::records::{self, FilterResult};
+use crate::config::TopicConfig;
+use crate::io::{Ctx, ReadError, StorageOp};
+use crate::log::partition_log::PartitionLog;
+use crate::log::producer_state::EndTxnMarker;
+use crate::log::transactions::AbortedTransaction;
+use crate::mutant::Mutant;
+use crate::observe::EventKind;
+use crate::time::WallTime;
 use bytes::{Buf, Bytes};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::LogId;
+use kafkarium_protocol::records::{self, FilterResult};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How much of a log one step reads, in bytes: about a millisecond's work.

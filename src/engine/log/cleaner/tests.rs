@@ -2,10 +2,10 @@
 //! consumer finds the last record of each key.
 
 use super::*;
-use crate::engine::log::ProducerSummary;
-use crate::engine::log::testing::{LOG, NOW_MS, TestLog, marker};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::records::{BatchBuilder, Compression, Record};
+use crate::log::ProducerSummary;
+use crate::log::testing::{LOG, NOW_MS, TestLog, marker};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::records::{BatchBuilder, Compression, Record};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ fn clean_up_to(one: &mut TestLog, high_watermark: i64) -> Option<CleanerStats> {
 }
 
 fn batches(one: &TestLog) -> Vec<Batch> {
-    use crate::engine::io::LogRead;
+    use crate::io::LogRead;
     one.harness.store.read(LOG, one.log.start_offset(), usize::MAX).expect("readable")
 }
 
@@ -89,7 +89,7 @@ fn the_last_record_of_a_key_keeps_its_offset() {
     assert_eq!((one.log.clean_end(), one.log.end_offset()), (5, 6), "the active segment is not looked at");
     assert_eq!(clean(&mut one), None);
     // A batch without remaining records is removed; a read returns the next one.
-    use crate::engine::io::LogRead;
+    use crate::io::LogRead;
     let read = one.harness.store.read(LOG, 2, 1).expect("readable");
     assert_eq!(read[0].header.base_offset, 3);
     put(&mut one, &[("d", Some("1"))]);
@@ -218,9 +218,7 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     assert!(batches(&one).iter().all(|batch| batch.header.base_offset != 1), "the marker is gone");
     assert!(one.log.checkpoints.contains(&listed));
     let log = &mut one.log;
-    one.harness
-        .step(|cx| log.truncate(cx, listed, crate::engine::observe::TruncationReason::DivergingEpoch))
-        .expect("cut");
+    one.harness.step(|cx| log.truncate(cx, listed, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
     assert!(one.log.aborted_transactions(0, 20).is_empty());
 }
 
@@ -299,7 +297,7 @@ fn a_truncation_aborts_the_current_pass() {
     }
     let (log, config) = (&mut one.log, &one.config);
     let mut cleaning = one.harness.step(|cx| log.begin_cleaning(cx, 3, config));
-    one.harness.step(|cx| log.truncate(cx, 1, crate::engine::observe::TruncationReason::DivergingEpoch)).expect("cut");
+    one.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
     let progress = one.harness.step(|cx| log.clean(cx, &mut cleaning, config)).expect("readable");
     assert_eq!(progress, CleaningProgress::Aborted);
 }

@@ -4,16 +4,16 @@
 //!
 //! Not here: whether this is allowed (only if there is no other replica, or if the log is fetched again anyway).
 
-use crate::engine::io::{Ctx, LogInfo, StorageOp};
-use crate::engine::log::epochs::EpochCache;
-use crate::engine::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::protocol::batch::Batch;
-use crate::protocol::ids::LogId;
-use crate::protocol::records::BatchBuilder;
+use crate::io::{Ctx, LogInfo, StorageOp};
+use crate::log::epochs::EpochCache;
+use crate::log::partition_log::{BatchFingerprint, PartitionLog};
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::ids::LogId;
+use kafkarium_protocol::records::BatchBuilder;
 use std::ops::{ControlFlow, Range};
 
 /// Removes a damaged range from a log that is not recovered yet.
-pub(in crate::engine) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &LogInfo, range: &Range<i64>) {
+pub(crate) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &LogInfo, range: &Range<i64>) {
     let epochs = cx.log().meta(&format!("log/{}/epochs", info.log.0)).and_then(EpochCache::decode).unwrap_or_default();
     let epoch = epochs.epoch_at(info.end_offset - 1).unwrap_or(0);
     for op in removal_ops(cx, info.log, info.start_offset, info.end_offset, epoch, range) {
@@ -23,7 +23,7 @@ pub(in crate::engine) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &LogInfo, 
 
 impl PartitionLog {
     /// Removes a damaged range from the log.
-    pub(in crate::engine) fn remove_damaged_range(&mut self, cx: &mut Ctx<'_>, range: &Range<i64>) {
+    pub(crate) fn remove_damaged_range(&mut self, cx: &mut Ctx<'_>, range: &Range<i64>) {
         let epoch = self.epoch_at(self.end_offset - 1).unwrap_or(0);
         self.changed_from = Some(self.changed_from.map_or(range.start, |cut| cut.min(range.start)));
         for op in removal_ops(cx, self.id, self.start_offset, self.end_offset, epoch, range) {

@@ -1,10 +1,10 @@
 //! What is left of a log when a stretch of it is taken out.
 
 use super::*;
-use crate::engine::config::TopicConfig;
-use crate::engine::io::LogRead;
-use crate::engine::testing::Harness;
-use crate::protocol::ids::PartitionId;
+use crate::config::TopicConfig;
+use crate::io::LogRead;
+use crate::testing::Harness;
+use kafkarium_protocol::ids::PartitionId;
 
 fn create_log(harness: &mut Harness, batches: usize) -> PartitionLog {
     harness.step(|cx| {

@@ -7,18 +7,18 @@
 //! Not here: appending (`append/mod.rs`), reading (`read/mod.rs`), compaction (`cleaner.rs`), recovery and checkpoints (`recovery.rs`), retention
 //! (`retention/mod.rs`).
 
-use crate::engine::config::TopicConfig;
-use crate::engine::io::{Ctx, ReadError, StorageOp};
-use crate::engine::log::epochs::EpochCache;
-use crate::engine::log::producer_state::{ProducerState, ProducerSummary};
-use crate::engine::log::segments::Segments;
-use crate::engine::log::time_index::TimeIndex;
-use crate::engine::log::transactions::AbortedTransaction;
-use crate::engine::mutant::Mutant;
-use crate::engine::observe::{EventKind, ProducerDetail, TruncationReason};
-use crate::engine::time::WallTime;
-use crate::protocol::batch::BatchHeader;
-use crate::protocol::ids::{EpochEnd, LogId, PartitionId};
+use crate::config::TopicConfig;
+use crate::io::{Ctx, ReadError, StorageOp};
+use crate::log::epochs::EpochCache;
+use crate::log::producer_state::{ProducerState, ProducerSummary};
+use crate::log::segments::Segments;
+use crate::log::time_index::TimeIndex;
+use crate::log::transactions::AbortedTransaction;
+use crate::mutant::Mutant;
+use crate::observe::{EventKind, ProducerDetail, TruncationReason};
+use crate::time::WallTime;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
@@ -357,7 +357,7 @@ impl PartitionLog {
     }
 
     /// Removes all producers, for the mutant that does not rebuild them.
-    pub(in crate::engine) fn clear_producers(&mut self) {
+    pub(crate) fn clear_producers(&mut self) {
         self.producers = ProducerState::default();
     }
 

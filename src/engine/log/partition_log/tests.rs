@@ -1,8 +1,8 @@
 //! Truncation, epochs and what of a log is safe.
 
 use super::*;
-use crate::engine::io::{Effect, LogRead};
-use crate::engine::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::io::{Effect, LogRead};
+use crate::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
 
 fn take_state_changes(one: &mut TestLog) -> Vec<EventKind> {
     one.harness

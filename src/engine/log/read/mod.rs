@@ -2,10 +2,10 @@
 //!
 //! Invariants: batches are returned complete and as stored. Only ListOffsets by timestamp decodes them, one at a time.
 
-use crate::engine::io::{LogRead, ReadError};
-use crate::engine::log::partition_log::PartitionLog;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::records;
+use crate::io::{LogRead, ReadError};
+use crate::log::partition_log::PartitionLog;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::records;
 use std::ops::ControlFlow;
 
 /// The result of a search by timestamp.

@@ -1,8 +1,8 @@
 //! Tests reads: complete batches within limits, and records by timestamp.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::log::testing::{NOW_MS, TestLog, batch_at_times};
-use crate::protocol::records::{BatchBuilder, Compression};
+use crate::config::TopicConfig;
+use crate::log::testing::{NOW_MS, TestLog, batch_at_times};
+use kafkarium_protocol::records::{BatchBuilder, Compression};
 
 fn base_offsets(one: &TestLog, from: i64, max_bytes: usize, limit: i64) -> Vec<i64> {
     let batches = one.log.read(&one.harness.store, from, max_bytes, limit).expect("readable");
@@ -77,7 +77,7 @@ fn a_body_that_cannot_be_read_counts_as_its_first_record() {
     let mut one = TestLog::new();
     let good = batch_at_times(&[10, 20]);
     // Not from a client: a leader that trusts compressed records may have such a batch, or logs of earlier builds.
-    let odd = crate::protocol::batch::Batch::from_parts(good.header, bytes::Bytes::from_static(b"?"));
+    let odd = kafkarium_protocol::batch::Batch::from_parts(good.header, bytes::Bytes::from_static(b"?"));
     one.append_internal(2, vec![odd]).expect("appended");
     assert_eq!(offset_for_time(&one, 15, 99), Some((0, 20)));
 }

@@ -6,15 +6,15 @@
 //!
 //! Not here: how a store finds its own end after a crash.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::io::{Ctx, LogInfo, LogRead, ReadError, StorageOp};
-use crate::engine::log::epochs::EpochCache;
-use crate::engine::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::engine::log::producer_state::{EndTxnMarker, ProducerState, UnresolvedMarker};
-use crate::engine::log::segments::Segments;
-use crate::engine::log::time_index::TimeIndex;
-use crate::protocol::batch::BatchHeader;
+use crate::config::TopicConfig;
+use crate::io::{Ctx, LogInfo, LogRead, ReadError, StorageOp};
+use crate::log::epochs::EpochCache;
+use crate::log::partition_log::{BatchFingerprint, PartitionLog};
+use crate::log::producer_state::{EndTxnMarker, ProducerState, UnresolvedMarker};
+use crate::log::segments::Segments;
+use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kafkarium_protocol::batch::BatchHeader;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 

@@ -1,9 +1,9 @@
 //! Restarts: with checkpoints, without, with wrong ones, and after losses.
 
 use super::*;
-use crate::engine::io::LogStore;
-use crate::engine::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
-use crate::engine::testing::MemoryStore;
+use crate::io::LogStore;
+use crate::log::testing::{LOG, TestLog, idempotent_batch, marker, plain_batch, transactional_batch};
+use crate::testing::MemoryStore;
 use std::cell::Cell;
 
 /// A store that counts the headers that are read.
@@ -18,15 +18,15 @@ impl LogRead for CountingStore<'_> {
     }
     fn read(
         &self,
-        log: crate::protocol::ids::LogId,
+        log: kafkarium_protocol::ids::LogId,
         from: i64,
         max: usize,
-    ) -> Result<Vec<crate::protocol::batch::Batch>, ReadError> {
+    ) -> Result<Vec<kafkarium_protocol::batch::Batch>, ReadError> {
         self.store.read(log, from, max)
     }
     fn scan(
         &self,
-        log: crate::protocol::ids::LogId,
+        log: kafkarium_protocol::ids::LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
@@ -114,7 +114,7 @@ fn any_prefix_of_the_writes_is_a_log() {
         for key in fresh.meta_keys("log/") {
             fresh.write(StorageOp::DeleteMeta { key });
         }
-        let from_headers = crate::engine::log::testing::recover(&fresh, &one.config);
+        let from_headers = crate::log::testing::recover(&fresh, &one.config);
         assert_eq!(lost.log.epochs, from_headers.epochs, "after {ops} writes");
         assert_eq!(lost.log.end_offset, from_headers.end_offset);
         let ends = |log: &PartitionLog| log.producers().map(|p| (p.producer_id, p.last_sequence)).collect::<Vec<_>>();

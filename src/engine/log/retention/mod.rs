@@ -3,10 +3,10 @@
 //!
 //! Invariants: retention never exceeds the high watermark. The start offset never decreases.
 
-use crate::engine::config::TopicConfig;
-use crate::engine::io::{Ctx, StorageOp};
-use crate::engine::log::partition_log::PartitionLog;
-use crate::engine::observe::EventKind;
+use crate::config::TopicConfig;
+use crate::io::{Ctx, StorageOp};
+use crate::log::partition_log::PartitionLog;
+use crate::observe::EventKind;
 
 impl PartitionLog {
     /// Raises the log start offset (DeleteRecords, or the leader's log start offset), at most to the log end offset.

@@ -1,11 +1,9 @@
 //! How the log's beginning moves.
 
 use super::*;
-use crate::engine::config::TopicConfig;
-use crate::engine::io::Effect;
-use crate::engine::log::testing::{
-    NOW_MS, TestLog, batch_at_times, idempotent_batch, plain_batch, transactional_batch,
-};
+use crate::config::TopicConfig;
+use crate::io::Effect;
+use crate::log::testing::{NOW_MS, TestLog, batch_at_times, idempotent_batch, plain_batch, transactional_batch};
 
 /// A log with a segment for each batch of one record, a second apart.
 fn one_batch_per_segment(config: TopicConfig, batches: i64) -> TestLog {
@@ -104,7 +102,7 @@ fn deleting_records_moves_the_start_within_a_batch_and_never_back() {
 fn settled_transactions_are_forgotten() {
     let mut one = TestLog::new();
     one.append(1, transactional_batch(5, 0, 0, 1)).expect("appended");
-    one.append_internal(1, vec![crate::engine::log::testing::marker(5, 0, true)]).expect("appended");
+    one.append_internal(1, vec![crate::log::testing::marker(5, 0, true)]).expect("appended");
     apply_retention(&mut one, 1);
     assert!(!one.log.producers.transactions.is_empty(), "the marker is not replicated");
     apply_retention(&mut one, 2);

@@ -1,14 +1,14 @@
 //! Tests voters whose disks have lost data.
 
 use super::world::{World, id};
-use crate::engine::data_loss::{LogLoss, StoreLosses};
-use crate::engine::io::{LogStore, StorageOp};
-use crate::engine::observe::EventKind;
-use crate::engine::quorum::{STATE_KEY, VoteRejection};
-use crate::engine::testing::MemoryStore;
-use crate::protocol::ids::{BrokerId, LogId, PartitionId};
-use crate::protocol::peer::{PeerRequest, VoteRequest};
+use crate::data_loss::{LogLoss, StoreLosses};
+use crate::io::{LogStore, StorageOp};
+use crate::observe::EventKind;
+use crate::quorum::{STATE_KEY, VoteRejection};
+use crate::testing::MemoryStore;
 use bytes::Bytes;
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
+use kafkarium_protocol::peer::{PeerRequest, VoteRequest};
 
 const SECOND: u64 = 1_000;
 

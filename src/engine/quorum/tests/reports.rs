@@ -1,11 +1,11 @@
 //! Tests the reports about the quorum: refused votes with their reasons, timers, requests and the newest records.
 
 use super::world::{World, id};
-use crate::engine::controller::record::MetadataRecord;
-use crate::engine::observe::{QuorumRole, QuorumSnapshot};
-use crate::engine::quorum::{PendingQuorumRequest, VoteRejection};
-use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::protocol::peer::{PeerRequest, VoteRequest};
+use crate::controller::record::MetadataRecord;
+use crate::observe::{QuorumRole, QuorumSnapshot};
+use crate::quorum::{PendingQuorumRequest, VoteRejection};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_protocol::peer::{PeerRequest, VoteRequest};
 use uuid::Uuid;
 
 fn snapshot(world: &World, broker: BrokerId) -> QuorumSnapshot {

@@ -2,8 +2,8 @@
 //! without faults, for liveness.
 
 use super::world::{Process, World};
-use crate::engine::prng::Prng;
-use crate::protocol::ids::{BrokerId, DirectoryId};
+use crate::prng::Prng;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// Each seed omits some classes of faults, so that rare combinations occur.
 struct Swarm {

@@ -1,11 +1,11 @@
 //! Tests the guarantees of a quorum, one scenario each.
 
 use super::world::{World, id};
-use crate::engine::observe::{EventKind, QuorumRole};
-use crate::engine::quorum::VoterChangeError;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, DirectoryId};
-use crate::protocol::peer::{
+use crate::observe::{EventKind, QuorumRole};
+use crate::quorum::VoterChangeError;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_protocol::peer::{
     BeginQuorumEpochRequest, FetchSnapshotRequest, PeerRequest, PeerResponse, QuorumFetchRequest, SnapshotId,
     VoteRequest,
 };
@@ -257,7 +257,7 @@ fn an_observer_far_behind_fetches_the_snapshot() {
     let snapshot = world.quorum(leader).snapshot();
     assert!(snapshot.log_start > 20, "the log starts at a snapshot");
     assert_eq!(
-        world.nodes[&leader].harness.store.batches(crate::protocol::ids::LogId::METADATA)[0].header.base_offset,
+        world.nodes[&leader].harness.store.batches(kafkarium_protocol::ids::LogId::METADATA)[0].header.base_offset,
         snapshot.log_start
     );
     assert!(world.quorum(leader).snapshots.len() == 2, "one older snapshot stays");

@@ -5,19 +5,19 @@
 //! only rises and is within the log, and that a majority has synced what a leader commits; from time to time also
 //! LogMatching.
 
-use crate::engine::config::{BrokerConfig, ClusterConfig, Timing};
-use crate::engine::controller::image::{MetadataDelta, MetadataImage};
-use crate::engine::controller::record::{ConfigResource, MetadataRecord};
-use crate::engine::data_loss::StoreLosses;
-use crate::engine::io::{Ctx, Effect, LogRead};
-use crate::engine::observe::{EventKind, QuorumRole};
-use crate::engine::prng::Prng;
-use crate::engine::quorum::{CommittedMetadata, Quorum, QuorumRequest, VoterSet};
-use crate::engine::rpc::Rpc;
-use crate::engine::testing::{Harness, MemoryStore};
-use crate::engine::time::Instant;
-use crate::protocol::ids::{BrokerId, DirectoryId, LogId};
-use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use crate::config::{BrokerConfig, ClusterConfig, Timing};
+use crate::controller::image::{MetadataDelta, MetadataImage};
+use crate::controller::record::{ConfigResource, MetadataRecord};
+use crate::data_loss::StoreLosses;
+use crate::io::{Ctx, Effect, LogRead};
+use crate::observe::{EventKind, QuorumRole};
+use crate::prng::Prng;
+use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest, VoterSet};
+use crate::rpc::Rpc;
+use crate::testing::{Harness, MemoryStore};
+use crate::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId};
+use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -341,7 +341,7 @@ impl World {
                     PeerBody::Response(response) => {
                         let outcome = Ok(response);
                         if let Some(request) = process.rpc.take_request(from, correlation_id) {
-                            let result = crate::engine::rpc::RpcResult { request, outcome };
+                            let result = crate::rpc::RpcResult { request, outcome };
                             process.quorum.on_result(cx, &mut process.rpc, result);
                         }
                     }

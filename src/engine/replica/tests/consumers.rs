@@ -1,11 +1,11 @@
 //! Tests Fetch and its sessions, ListOffsets, DeleteRecords, and the APIs that describe, one rule at a time.
 
 use super::*;
-use crate::protocol::fetch::{FetchReply, FetchReplyPartition};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition};
 
 /// A fetch of some partitions from an offset each, by name; waits for a byte, up to half a second.
 fn fetch(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequest {

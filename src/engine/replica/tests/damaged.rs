@@ -1,9 +1,9 @@
 //! Tests replicas that have lost records, one rule at a time.
 
 use super::*;
-use crate::engine::controller::record::DamagedReplica;
-use crate::engine::data_loss::LogLoss;
-use crate::engine::io::{LogRead, LogStore};
+use crate::controller::record::DamagedReplica;
+use crate::data_loss::LogLoss;
+use crate::io::{LogRead, LogStore};
 use std::collections::BTreeMap;
 
 /// Three batches of one record, and the second of a broker's replica is damaged.

@@ -1,10 +1,10 @@
 //! Tests several log directories: the placement of logs, and moves between directories.
 
 use super::*;
-use crate::engine::io::{LogRead, StorageOp};
-use crate::engine::prng::Prng;
-use crate::protocol::ids::LogDir;
+use crate::io::{LogRead, StorageOp};
+use crate::prng::Prng;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+use kafkarium_protocol::ids::LogDir;
 
 /// A cluster whose brokers have several directories.
 pub(super) fn with_dirs(brokers: i32, log_dirs: u8) -> World {

@@ -1,11 +1,11 @@
 //! Tests changes of the ISR, and the requests to the controller.
 
 use super::{CONTROLLER, P0, World, batch, error_code, ids};
-use crate::engine::controller::image::MetadataDelta;
-use crate::engine::observe::EventKind;
-use crate::engine::testing::MemoryStore;
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::BrokerId;
+use crate::controller::image::MetadataDelta;
+use crate::observe::EventKind;
+use crate::testing::MemoryStore;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
 
 #[test]
 fn a_replica_outside_the_isr_that_keeps_up_is_waited_for_until_its_lag_time_is_over() {

@@ -10,30 +10,30 @@ mod random;
 mod scenarios;
 
 use super::{ReplicaEnv, ReplicaManager};
-use crate::engine::api::{RequestContext, produce};
-use crate::engine::config::{ClusterConfig, Timing};
-use crate::engine::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicImage};
-use crate::engine::controller::record::{ConfigResource, PartitionState};
-use crate::engine::data_loss::StoreLosses;
-use crate::engine::io::{Ctx, Effect, RequestToken, Wake};
-use crate::engine::observe::{Event, EventKind, ReplicaSnapshot, SnapshotScope};
-use crate::engine::replica::verification::VerificationResults;
-use crate::engine::rpc::{Rpc, RpcPurpose, RpcResult};
-use crate::engine::testing::{Harness, MemoryStore};
-use crate::engine::time::Instant;
-use crate::protocol::api::ApiKey;
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::{Request, RequestHeader, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId, TopicId};
-use crate::protocol::peer::{
-    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerBody, PeerMessage, PeerRequest, PeerResponse,
-};
-use crate::protocol::records::BatchBuilder;
+use crate::api::{RequestContext, produce};
+use crate::config::{ClusterConfig, Timing};
+use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicImage};
+use crate::controller::record::{ConfigResource, PartitionState};
+use crate::data_loss::StoreLosses;
+use crate::io::{Ctx, Effect, RequestToken, Wake};
+use crate::observe::{Event, EventKind, ReplicaSnapshot, SnapshotScope};
+use crate::replica::verification::VerificationResults;
+use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::testing::{Harness, MemoryStore};
+use crate::time::Instant;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId, TopicId};
+use kafkarium_protocol::peer::{
+    AlterPartitionItem, AlterPartitionResponse, AlterPartitionResult, PeerBody, PeerMessage, PeerRequest, PeerResponse,
+};
+use kafkarium_protocol::records::BatchBuilder;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 //! that were acknowledged with acks=all keep their offsets, and replicas are identical below their high watermarks.
 
 use super::*;
-use crate::engine::io::LogRead;
-use crate::engine::prng::Prng;
-use crate::protocol::records;
+use crate::io::LogRead;
+use crate::prng::Prng;
+use kafkarium_protocol::records;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A random run.

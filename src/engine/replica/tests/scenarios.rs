@@ -1,9 +1,9 @@
 //! Tests leaders, followers, ISR, high watermark and Produce, one rule at a time.
 
 use super::*;
-use crate::engine::io::{LogStore, StorageOp};
-use crate::engine::observe::{ReplicaRole, TruncationReason};
-use crate::engine::replica::{checkpoint::HighWatermarkCheckpoint, leader};
+use crate::io::{LogStore, StorageOp};
+use crate::observe::{ReplicaRole, TruncationReason};
+use crate::replica::{checkpoint::HighWatermarkCheckpoint, leader};
 
 #[test]
 fn a_produce_with_acks_all_waits_until_every_in_sync_replica_has_persisted_it() {
@@ -343,7 +343,7 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
                 .store
                 .ops()
                 .iter()
-                .any(|op| { matches!(op, crate::engine::io::StorageOp::DeleteLog { .. }) })
+                .any(|op| { matches!(op, crate::io::StorageOp::DeleteLog { .. }) })
         );
     }
     world.advance(3_000);

@@ -1,9 +1,9 @@
 //! Tests crashes of leaders and coordinators: stored acknowledgements stay valid.
 
 use super::{GROUP, Member, TOPIC};
-use crate::engine::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
-use crate::engine::txn::tests::world::World;
-use crate::protocol::error::ErrorCode;
+use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
+use crate::txn::tests::world::World;
+use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// The broker that stores the state of a share partition.
@@ -63,8 +63,8 @@ fn the_state_is_on_several_brokers() {
 
 #[test]
 fn a_leader_that_has_a_successor_cannot_write() {
-    use crate::protocol::peer::{PeerRequest, PeerResponse};
-    use crate::protocol::share_state::{ShareStateOp, ShareStateRequest};
+    use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
+    use kafkarium_protocol::share_state::{ShareStateOp, ShareStateRequest};
     let mut world = World::with_shares(3);
     let mut a = Member::new("a");
     a.join(&mut world);
@@ -98,9 +98,9 @@ fn a_leader_that_has_a_successor_cannot_write() {
 /// A coordinator with old metadata would take the state of a new topic for that of a deleted one.
 #[test]
 fn a_state_begins_when_its_coordinator_knows_the_topic() {
-    use crate::protocol::ids::{PartitionId, TopicId};
-    use crate::protocol::peer::{PeerRequest, PeerResponse};
-    use crate::protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
+    use kafkarium_protocol::ids::{PartitionId, TopicId};
+    use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
+    use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
     let mut world = World::with_shares(1);
     Member::new("a").join(&mut world);
     let mut operation = |partition| {

@@ -4,14 +4,14 @@
 mod failover;
 mod offsets;
 
-use crate::engine::txn::tests::world::{TOPIC, World, text};
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::ids::{PartitionId, TopicId};
-use crate::protocol::records::{self, BatchBuilder};
+use crate::txn::tests::world::{TOPIC, World, text};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request as configs;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::records::{self, BatchBuilder};
 use std::sync::Arc;
 
 const GROUP: &str = "billing";
@@ -263,7 +263,7 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
         .with_topics(vec![topic]);
     let Response::ShareAcknowledge(response) = world.request(1, 2, Request::ShareAcknowledge(last)) else { panic!() };
     assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
-    assert_eq!(crate::protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields), 5_000);
+    assert_eq!(kafkarium_protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields), 5_000);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(1, 1, 2)], "delivered in vain");
 }
 
@@ -343,8 +343,8 @@ impl World {
     }
 
     /// The stored state of a partition.
-    fn stored_state(&self, number: i32) -> Option<crate::engine::share::record::ShareState> {
-        let key = crate::engine::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
+    fn stored_state(&self, number: i32) -> Option<crate::share::record::ShareState> {
+        let key = crate::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
         let of = |id: i32| self.broker(id).share_states().shards().find_map(|shard| shard.states().get(&key).cloned());
         self.alive().into_iter().find_map(of)
     }

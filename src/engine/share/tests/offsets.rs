@@ -1,11 +1,11 @@
 //! Tests requests for the offsets of a share group, and changes of them while it has no members.
 
 use super::{GROUP, GROUP_KEY_TYPE, Member, TOPIC};
-use crate::engine::txn::tests::world::{World, text};
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::newer_versions::LAG;
+use crate::txn::tests::world::{World, text};
 use kafka_protocol::messages as m;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::newer_versions::LAG;
 
 impl World {
     /// Start offset and lag of each partition of which there is a state.

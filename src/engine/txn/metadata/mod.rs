@@ -4,7 +4,7 @@
 //! Invariants: a producer epoch never decreases. A transaction ends once, with the first decision. With transaction version 2, every end of a
 //! transaction raises the producer epoch.
 
-use crate::protocol::error::ErrorCode;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

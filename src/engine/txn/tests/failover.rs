@@ -1,10 +1,10 @@
 //! Tests the death of coordinators and leaders.
 
 use super::*;
-use crate::protocol::peer::{PeerRequest, PeerResponse, TxnMarker, WriteTxnMarkersRequest};
+use kafkarium_protocol::peer::{PeerRequest, PeerResponse, TxnMarker, WriteTxnMarkersRequest};
 
 /// The state of all transactional ids on their coordinators.
-fn states(world: &World) -> Vec<crate::engine::txn::snapshot::TransactionSnapshot> {
+fn states(world: &World) -> Vec<crate::txn::snapshot::TransactionSnapshot> {
     world.alive().into_iter().flat_map(|id| world.broker(id).transactions().snapshot()).collect()
 }
 

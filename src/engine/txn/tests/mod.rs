@@ -4,16 +4,16 @@
 mod failover;
 mod offsets;
 mod random;
-pub(in crate::engine) mod world;
+pub(crate) mod world;
 
-use crate::engine::txn::coordinator_of;
-use crate::engine::txn::metadata::TransactionStatus;
-use crate::protocol::batch::Batch;
-use crate::protocol::codec::{Request, Response};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::records::{self, BatchBuilder};
+use crate::txn::coordinator_of;
+use crate::txn::metadata::TransactionStatus;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::records::{self, BatchBuilder};
 use world::{TOPIC, World, text};
 
 const ID: &str = "payments";

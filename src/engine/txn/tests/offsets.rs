@@ -1,7 +1,7 @@
 //! Tests offsets that groups commit in transactions.
 
 use super::*;
-use crate::engine::group;
+use crate::group;
 
 const GROUP: &str = "invoices";
 

@@ -3,7 +3,7 @@
 //! end no transaction is open (ReadCommitted, NoHangingTransaction).
 
 use super::*;
-use crate::engine::prng::Prng;
+use crate::prng::Prng;
 use std::collections::BTreeSet;
 
 /// The outcome of a transfer, according to its producer.

@@ -1,23 +1,23 @@
 //! Simulated brokers for these tests: messages arrive at once, disks respond at once unless a test delays them, and
 //! time jumps from one timer to the next. Requests are those of clients, and every response is encoded in its version.
 
-use crate::engine::broker::Broker;
-use crate::engine::config::{BrokerConfig, ClusterConfig, Timing};
-use crate::engine::io::{Ctx, Effect, Input, RequestToken};
-use crate::engine::testing::Harness;
-use crate::protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
-use crate::protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId};
-use crate::protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use crate::broker::Broker;
+use crate::config::{BrokerConfig, ClusterConfig, Timing};
+use crate::io::{Ctx, Effect, Input, RequestToken};
+use crate::testing::Harness;
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, PartitionId};
+use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, VecDeque};
 
-pub(in crate::engine) const TOPIC: &str = "orders";
+pub(crate) const TOPIC: &str = "orders";
 
 /// A broker that is not in the cluster.
 const FAKE_PEER: BrokerId = BrokerId(9);
 
-pub(in crate::engine) fn text(text: &str) -> StrBytes {
+pub(crate) fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
@@ -30,24 +30,24 @@ struct Node {
 }
 
 /// A cluster of simulated brokers, with their stores and the messages between them.
-pub(in crate::engine) struct World {
+pub(crate) struct World {
     nodes: BTreeMap<i32, Node>,
     messages: VecDeque<(i32, BrokerId, PeerMessage)>,
-    pub(in crate::engine) responses: BTreeMap<u64, Response>,
+    pub(crate) responses: BTreeMap<u64, Response>,
     headers: BTreeMap<u64, RequestHeader>,
     last_token: u64,
     /// The connection of the clients' requests.
-    pub(in crate::engine) connection: u64,
+    pub(crate) connection: u64,
     /// Requests with transaction markers are lost.
-    pub(in crate::engine) lose_markers: bool,
+    pub(crate) lose_markers: bool,
     /// Verification requests of leaders to the coordinator are lost.
-    pub(in crate::engine) lose_verifications: bool,
+    pub(crate) lose_verifications: bool,
     /// Delayed requests with markers, while this is `Some`.
-    pub(in crate::engine) late_markers: Option<Vec<(i32, BrokerId, PeerMessage)>>,
+    pub(crate) late_markers: Option<Vec<(i32, BrokerId, PeerMessage)>>,
     /// The number of writes that are persisted; `None` for all.
-    pub(in crate::engine) persist_budget: Option<usize>,
+    pub(crate) persist_budget: Option<usize>,
     /// The transaction timeout of the producers.
-    pub(in crate::engine) transaction_timeout_ms: i32,
+    pub(crate) transaction_timeout_ms: i32,
     last_incarnation: u128,
     /// The responses to the fake peer.
     peer_responses: Vec<PeerBody>,
@@ -55,11 +55,11 @@ pub(in crate::engine) struct World {
 
 impl World {
     /// A cluster with a topic of two partitions.
-    pub(in crate::engine) fn new(brokers: i32) -> World {
+    pub(crate) fn new(brokers: i32) -> World {
         World::with_config(brokers, |_| {})
     }
 
-    pub(in crate::engine) fn with_config(brokers: i32, change: impl FnOnce(&mut ClusterConfig)) -> World {
+    pub(crate) fn with_config(brokers: i32, change: impl FnOnce(&mut ClusterConfig)) -> World {
         let count = usize::try_from(brokers).expect("few");
         let mut cluster = ClusterConfig::preset(Timing::Lab, "test", count);
         cluster.offsets_topic_num_partitions = 2;
@@ -111,7 +111,7 @@ impl World {
     }
 
     /// Starts a broker from its store.
-    pub(in crate::engine) fn start(&mut self, id: i32) {
+    pub(crate) fn start(&mut self, id: i32) {
         self.last_incarnation += 1;
         let last_incarnation = self.last_incarnation;
         let node = self.nodes.get_mut(&id).expect("a broker");
@@ -123,7 +123,7 @@ impl World {
     }
 
     /// Crashes a broker; its store stays.
-    pub(in crate::engine) fn kill(&mut self, id: i32) {
+    pub(crate) fn kill(&mut self, id: i32) {
         let node = self.nodes.get_mut(&id).expect("a broker");
         node.broker = None;
         node.unpersisted_writes.clear();
@@ -134,26 +134,26 @@ impl World {
         self.run_until_idle();
     }
 
-    pub(in crate::engine) fn alive(&self) -> Vec<i32> {
+    pub(crate) fn alive(&self) -> Vec<i32> {
         self.nodes.iter().filter(|(_, node)| node.broker.is_some()).map(|(id, _)| *id).collect()
     }
 
-    pub(in crate::engine) fn broker(&self, id: i32) -> &Broker {
+    pub(crate) fn broker(&self, id: i32) -> &Broker {
         self.nodes[&id].broker.as_ref().expect("a broker that lives")
     }
 
-    pub(in crate::engine) fn image(&self) -> &crate::engine::controller::image::MetadataImage {
+    pub(crate) fn image(&self) -> &crate::controller::image::MetadataImage {
         let alive = self.alive();
         let newest = alive.iter().max_by_key(|id| self.broker(**id).image().end_offset).expect("one that lives");
         self.broker(*newest).image()
     }
 
-    pub(in crate::engine) fn partition(&self, topic: &str, number: i32) -> PartitionId {
+    pub(crate) fn partition(&self, topic: &str, number: i32) -> PartitionId {
         PartitionId::new(self.image().topic_by_name(topic).expect("the topic").id, number)
     }
 
     /// The leader of a partition.
-    pub(in crate::engine) fn leader(&self, topic: &str, number: i32) -> i32 {
+    pub(crate) fn leader(&self, topic: &str, number: i32) -> i32 {
         let found = self.image().partition(self.partition(topic, number)).expect("the partition");
         found.leader.expect("a leader").0
     }
@@ -187,7 +187,7 @@ impl World {
     }
 
     /// Handles everything that does not have to wait for a timer.
-    pub(in crate::engine) fn run_until_idle(&mut self) {
+    pub(crate) fn run_until_idle(&mut self) {
         loop {
             if let Some((to, from, message)) = self.messages.pop_front() {
                 let is_marker = matches!(&message.body, PeerBody::Request(PeerRequest::WriteTxnMarkers(_)));
@@ -211,13 +211,13 @@ impl World {
     }
 
     /// Delivers the delayed markers.
-    pub(in crate::engine) fn deliver_markers(&mut self) {
+    pub(crate) fn deliver_markers(&mut self) {
         self.messages.extend(self.late_markers.take().into_iter().flatten());
         self.run_until_idle();
     }
 
     /// Advances the time.
-    pub(in crate::engine) fn run_for(&mut self, milliseconds: u64) {
+    pub(crate) fn run_for(&mut self, milliseconds: u64) {
         self.run_until_idle();
         let now = self.nodes[&1].harness.now;
         let until = now.plus_millis(milliseconds);
@@ -239,7 +239,7 @@ impl World {
     }
 
     /// Sends a request, and returns the number of its response.
-    pub(in crate::engine) fn send(&mut self, to: i32, version: i16, request: Request) -> u64 {
+    pub(crate) fn send(&mut self, to: i32, version: i16, request: Request) -> u64 {
         self.last_token += 1;
         let token = self.last_token;
         let header = RequestHeader {
@@ -257,13 +257,13 @@ impl World {
     }
 
     /// Closes a client's connection to a broker.
-    pub(in crate::engine) fn close(&mut self, to: i32, connection: u64) {
+    pub(crate) fn close(&mut self, to: i32, connection: u64) {
         self.step(to, Input::ConnectionClosed(ConnectionId(connection)));
         self.run_until_idle();
     }
 
     /// Sends a request to a broker as the fake peer.
-    pub(in crate::engine) fn request_as_peer(&mut self, to: i32, request: PeerRequest) -> PeerResponse {
+    pub(crate) fn request_as_peer(&mut self, to: i32, request: PeerRequest) -> PeerResponse {
         let message = PeerMessage { correlation_id: 1, cause: None, body: PeerBody::Request(request) };
         self.step(to, Input::Peer { from: FAKE_PEER, message });
         self.run_until_idle();
@@ -274,13 +274,13 @@ impl World {
     }
 
     /// Sends a request and waits for its response.
-    pub(in crate::engine) fn request(&mut self, to: i32, version: i16, request: Request) -> Response {
+    pub(crate) fn request(&mut self, to: i32, version: i16, request: Request) -> Response {
         let token = self.send(to, version, request);
         self.wait_for_response(token)
     }
 
     /// Waits for the response to a request.
-    pub(in crate::engine) fn wait_for_response(&mut self, token: u64) -> Response {
+    pub(crate) fn wait_for_response(&mut self, token: u64) -> Response {
         for _ in 0..500 {
             if let Some(response) = self.responses.remove(&token) {
                 return response;

@@ -17,12 +17,12 @@ mod view;
 
 use super::fields::{FieldValue, FormField};
 use super::{DialogOutcome, edit_input, insert_text, normalize_newlines, one_line};
-use crate::common::language::DisplayRecord;
-use crate::common::language::values::duration_argument;
-use crate::common::language::{Acks, ProduceDraft};
-use crate::common::picture::view::{ClusterView, PlacementRequest, TailStart, TopicDetail, TopicSummary};
-use crate::tui::msg::Cmd;
+use crate::msg::Cmd;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_command::DisplayRecord;
+use kafkarium_command::values::duration_argument;
+use kafkarium_command::{Acks, ProduceDraft};
+use kafkarium_observer::view::{ClusterView, PlacementRequest, TailStart, TopicDetail, TopicSummary};
 use std::time::Duration;
 use tui_input::Input;
 
@@ -495,8 +495,8 @@ impl TopicForm {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::msg::TOPICS_MAX;
-    use crate::tui::overlays::fields::FieldValidation;
+    use crate::msg::TOPICS_MAX;
+    use crate::overlays::fields::FieldValidation;
 
     fn press(form: &mut TopicForm, code: KeyCode) -> DialogOutcome {
         form.on_key(&KeyEvent::new(code, KeyModifiers::NONE))
@@ -527,7 +527,7 @@ mod tests {
         form.fields[6] = FormField::text("settings", "segment.bytes=1048576", "");
         let line = format!("{line} --config retention.ms=5400000 --config segment.bytes=1048576");
         assert_eq!(press(&mut form, KeyCode::Enter), DialogOutcome::close_with(Cmd::Run(line.clone())));
-        assert!(line.parse::<crate::common::language::Command>().is_ok());
+        assert!(line.parse::<kafkarium_command::Command>().is_ok());
     }
 
     fn submit_values(form: &mut TopicForm, values: [&str; 4]) -> Option<String> {
@@ -567,7 +567,7 @@ mod tests {
         assert_eq!(line(["6", "2", "7days", "no.such.setting=1"]), None);
         assert_eq!(line(["6", "2", "7days", "segment.bytes=x"]), None);
         let all = line(["8", "1", "2d", "segment.bytes=1048576"]).expect("all of it is right");
-        assert!(all.parse::<crate::common::language::Command>().is_ok(), "{all}");
+        assert!(all.parse::<kafkarium_command::Command>().is_ok(), "{all}");
     }
 
     #[test]

@@ -6,13 +6,13 @@
 //! Not here: errors that only the cluster can know, such as quotas.
 
 use super::{FOREVER, FormKind, MIN_ISR, RETENTION, TopicForm};
-use crate::client::metadata::partition_for_key;
-use crate::common::language::ProduceDraft;
-use crate::common::language::values::{Setting, parse_duration};
-use crate::engine::controller::config_table::{self, ConfigScope};
-use crate::tui::msg::TOPICS_MAX;
-use crate::tui::numbers::format_long_span;
-use crate::tui::overlays::fields::FieldValidation;
+use crate::msg::TOPICS_MAX;
+use crate::numbers::format_long_span;
+use crate::overlays::fields::FieldValidation;
+use kafkarium_client::metadata::partition_for_key;
+use kafkarium_command::ProduceDraft;
+use kafkarium_command::values::{Setting, parse_duration};
+use kafkarium_engine::controller::config_table::{self, ConfigScope};
 
 /// The most partitions a form asks for.
 pub(super) const PARTITIONS_MAX: u32 = 10_000;

@@ -5,11 +5,11 @@
 //! Not here: the validation (`validation`), and the placement, which the cluster plans.
 
 use super::{FormKind, TopicForm};
-use crate::common::picture::view::{ClusterView, PlacementView};
-use crate::tui::glyphs;
-use crate::tui::overlays::draw_dialog;
-use crate::tui::pen::{Pen, styled, width, wrap};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::overlays::draw_dialog;
+use crate::pen::{Pen, styled, width, wrap};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{ClusterView, PlacementView};
 use ratatui::layout::Rect;
 
 /// Cells for a field's label at least.

@@ -8,18 +8,18 @@ pub mod sheets;
 mod terms;
 
 use super::{DialogContext, draw_dialog, draw_input, edit_input, scroll_for_key};
-use crate::common::language::CommandDoc;
-use crate::common::lessons::{GlossaryTerm, lessons};
-use crate::common::picture::view::ClusterView;
-use crate::tui::glyphs;
-use crate::tui::keymap::{KEYMAP, KeyBinding, KeyGroup, find_binding};
-use crate::tui::model::Model;
-use crate::tui::msg::DialogOutcome;
-use crate::tui::pen::{Pen, StyledText, styled, width, wrap};
-use crate::tui::screens::{Screen, ScreenSpec};
-use crate::tui::search::{lesson_matches, matches_search};
-use crate::tui::theme::{ColorRole, Theme};
+use crate::glyphs;
+use crate::keymap::{KEYMAP, KeyBinding, KeyGroup, find_binding};
+use crate::model::Model;
+use crate::msg::DialogOutcome;
+use crate::pen::{Pen, StyledText, styled, width, wrap};
+use crate::screens::{Screen, ScreenSpec};
+use crate::search::{lesson_matches, matches_search};
+use crate::theme::{ColorRole, Theme};
 use crossterm::event::{KeyCode, KeyEvent};
+use kafkarium_command::CommandDoc;
+use kafkarium_lessons::{GlossaryTerm, lessons};
+use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 use std::sync::Arc;
@@ -256,9 +256,9 @@ fn push_list(lines: &mut Vec<Vec<StyledText<'static>>>, theme: &Theme, title: &s
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::lessons::GLOSSARY;
-    use crate::common::picture::view::Capabilities;
-    use crate::tui::theme::ThemeName;
+    use crate::theme::ThemeName;
+    use kafkarium_lessons::GLOSSARY;
+    use kafkarium_observer::view::Capabilities;
 
     #[test]
     fn a_term_is_found_by_a_part_of_it() {

@@ -1,11 +1,11 @@
 //! Kafka's terms in the help: those of the lesson so far, and those that the user searches for.
 //!
-//! Not here: their definitions (`common::lessons`).
+//! Not here: their definitions (`kafkarium_lessons`).
 
-use crate::common::lessons::{GLOSSARY, GlossaryTerm};
-use crate::common::picture::lesson_model::ShownPart;
-use crate::common::picture::view::LessonView;
-use crate::tui::search::matches_search;
+use crate::search::matches_search;
+use kafkarium_lessons::{GLOSSARY, GlossaryTerm};
+use kafkarium_observer::lesson_model::ShownPart;
+use kafkarium_observer::view::LessonView;
 
 /// The terms in the present scene of a lesson, so far.
 pub(super) fn lesson_terms(lesson: &LessonView) -> Vec<&'static GlossaryTerm> {

@@ -4,10 +4,10 @@
 //! Similar names come last, marked by their [`MatchRank`], and `↵` does not run them.
 
 use super::synonyms::{SYNONYMS, SynonymTarget};
-use crate::common::language::{CommandDoc, Completion, CompletionValue};
-use crate::common::lessons::lessons;
-use crate::tui::keymap;
-use crate::tui::screens::Screen;
+use crate::keymap;
+use crate::screens::Screen;
+use kafkarium_command::{CommandDoc, Completion, CompletionValue};
+use kafkarium_lessons::lessons;
 use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};
 use nucleo_matcher::{Config, Matcher, Utf32Str};
 

@@ -18,15 +18,15 @@ mod synonyms;
 
 use self::matching::{MatchRank, MatchTarget, PaletteMatch};
 use super::{draw_dialog, draw_input, edit_input, insert_text, masking, move_selection};
-use crate::common::language::{CommandDoc, Completion, ParseError, parse_line};
-use crate::common::picture::view::{ClusterView, Severity};
-use crate::tui::list::{ListState, visible_range};
-use crate::tui::model::Model;
-use crate::tui::msg::{Cmd, CommandForecast, DialogOutcome};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_words, wrap};
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::{commands, glyphs, numbers};
+use crate::list::{ListState, visible_range};
+use crate::model::Model;
+use crate::msg::{Cmd, CommandForecast, DialogOutcome};
+use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
+use crate::theme::{Background, ColorRole};
+use crate::{commands, glyphs, numbers};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_command::{CommandDoc, Completion, ParseError, parse_line};
+use kafkarium_observer::view::{ClusterView, Severity};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
@@ -303,7 +303,7 @@ impl Palette {
             _ => return,
         };
         // From the cell of the cursor, which is on the first letter.
-        let at = x + crate::tui::pen::width(&self.masked_line);
+        let at = x + crate::pen::width(&self.masked_line);
         pen.text(at, y, end.saturating_sub(at), rest, pen.theme.fg(ColorRole::Faint));
     }
 
@@ -324,7 +324,7 @@ impl Palette {
         let shown = visible_range(0, self.list.index, rows, self.matches.len());
         pen.more_line(area.x + 1, area.bottom().saturating_sub(1), area.width, shown.below);
         // As wide as the longest entry: the help gets the rest.
-        let longest = self.matches.iter().map(|found| crate::tui::pen::width(&found.text)).max().unwrap_or(0);
+        let longest = self.matches.iter().map(|found| crate::pen::width(&found.text)).max().unwrap_or(0);
         let text_cells = (longest + 1).clamp(14, (area.width * 2 / 3).max(14)).min(area.width);
         for (y, (index, found)) in
             (area.y + 1..).zip(self.matches.iter().enumerate().skip(shown.first).take(shown.count))
@@ -343,7 +343,7 @@ impl Palette {
                 let mut bytes = [0; 4];
                 x = pen.text(x, y, (area.x + text_cells).saturating_sub(x), character.encode_utf8(&mut bytes), style);
             }
-            let key_cells = crate::tui::pen::width(found.key) + 1;
+            let key_cells = crate::pen::width(found.key) + 1;
             let note = area.x + text_cells + 1;
             let style = theme.fg(if found.refused { ColorRole::Dead } else { ColorRole::Dim });
             let available = area.right().saturating_sub(note + key_cells);

@@ -2,7 +2,7 @@
 //!
 //! Invariants: no word is the name of a command or a part of one (tested). None of them changes the cluster.
 
-use crate::tui::screens::Screen;
+use crate::screens::Screen;
 
 /// The meaning of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -95,8 +95,8 @@ pub(super) const SYNONYMS: &[(&str, SynonymTarget)] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::language::{command_docs, parse_line};
-    use crate::common::lessons::lessons;
+    use kafkarium_command::{command_docs, parse_line};
+    use kafkarium_lessons::lessons;
     use std::collections::BTreeSet;
 
     #[test]

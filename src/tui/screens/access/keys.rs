@@ -2,8 +2,8 @@
 
 use super::AccessPane::{Acls, Quotas, Users};
 use super::update;
-use crate::tui::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
-use crate::tui::widgets::hints::space_hint;
+use crate::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
+use crate::widgets::hints::space_hint;
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -7,11 +7,11 @@ mod update;
 mod view;
 
 pub use state::{AccessPane, AccessScreen};
-pub(in crate::tui) use update::{on_reply, on_response, request_if_due};
+pub(crate) use update::{on_reply, on_response, request_if_due};
 
 use super::{Screen, ScreenSpec, defaults};
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
 
 /// The name, keys and handlers of the Access screen.
 pub const PARTS: ScreenSpec = ScreenSpec {

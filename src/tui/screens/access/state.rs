@@ -1,11 +1,11 @@
 //! The state of the Access screen: the responses of the cluster, and the selection.
 
-use crate::common::language::access::{AclChange, AclJson, CredentialJson, QuotaJson, QuotaTarget, resource_type_name};
-use crate::common::language::{AclCommand, Command, CredentialCommand, QuotaCommand, Reply, UserCommand};
-use crate::engine::access::acl::ResourceType;
-use crate::tui::list::ListState;
-use crate::tui::numbers::{format_bytes, format_count};
-use crate::tui::search::matches_search;
+use crate::list::ListState;
+use crate::numbers::{format_bytes, format_count};
+use crate::search::matches_search;
+use kafkarium_command::access::{AclChange, AclJson, CredentialJson, QuotaJson, QuotaTarget, resource_type_name};
+use kafkarium_command::{AclCommand, Command, CredentialCommand, QuotaCommand, Reply, UserCommand};
+use kafkarium_engine::access::acl::ResourceType;
 use serde::de::DeserializeOwned;
 
 /// The list that gets the keys.

@@ -5,16 +5,16 @@
 
 use super::view::{row_at, visible_row_count};
 use super::{AccessPane, AccessScreen};
-use crate::common::language::{Command, Reply, parse_line};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::Overlay;
-use crate::tui::overlays::fault_form::{FaultForm, FormSubject};
-use crate::tui::screens::{Click, Screen};
-use crate::tui::update::dismiss;
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::Overlay;
+use crate::overlays::fault_form::{FaultForm, FormSubject};
+use crate::screens::{Click, Screen};
+use crate::update::dismiss;
 use crossterm::event::KeyEvent;
+use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.
 const REFRESH_INTERVAL_MS: u64 = 15_000;
@@ -24,7 +24,7 @@ const AFTER_CHANGE_MS: u64 = 400;
 const REQUEST_TIMEOUT_MS: u64 = 60_000;
 
 /// Requests the first list, if it is time.
-pub(in crate::tui) fn request_if_due(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn request_if_due(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let host = &model.view.host;
     let is_reached = host.attached.as_ref().is_none_or(|attached| attached.last_response_age_ms.is_some());
@@ -44,7 +44,7 @@ fn request_list(access: &mut AccessScreen, pane: AccessPane, now_ms: u64) -> Vec
 }
 
 /// Takes a list, and requests the next one.
-pub(in crate::tui) fn on_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
+pub(crate) fn on_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     let is_it = |pane: &AccessPane| pane.list_command().to_string() == line;
     let Some(pane) = AccessPane::ALL.into_iter().find(is_it) else { return Vec::new() };
     let access = &mut model.access;
@@ -57,7 +57,7 @@ pub(in crate::tui) fn on_response(model: &mut Model, line: &str, reply: Reply) -
 }
 
 /// After a command that changes the lists, they are requested again.
-pub(in crate::tui) fn on_reply(model: &mut Model, line: &str) {
+pub(crate) fn on_reply(model: &mut Model, line: &str) {
     let is_about = matches!(parse_line(line), Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)));
     if is_about || line.starts_with("user ") {
         model.access.due_ms = model.now_ms + AFTER_CHANGE_MS;

@@ -11,18 +11,18 @@
 
 use super::state::{AccessRow, AccessTable};
 use super::{AccessPane, keys};
-use crate::common::picture::view::ClusterView;
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::{VisibleRange, index_at_row, visible_range};
-use crate::tui::model::Model;
-use crate::tui::numbers::format_count;
-use crate::tui::pen::{Pen, styled, truncate_middle, width, wrap};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::panel::{border_rows, draw_panel, has_borders};
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::FrameLayout;
+use crate::list::{VisibleRange, index_at_row, visible_range};
+use crate::model::Model;
+use crate::numbers::format_count;
+use crate::pen::{Pen, styled, truncate_middle, width, wrap};
+use crate::screens::FilterPrompt;
+use crate::theme::{Background, ColorRole};
+use crate::widgets::hints::HintRow;
+use crate::widgets::panel::{border_rows, draw_panel, has_borders};
+use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 
 /// Blank cells between two columns.

@@ -1,11 +1,11 @@
 //! The Cluster screen of an empty cluster: the keys for the first steps.
 
 use super::keys::DEMO;
-use crate::common::picture::view::ClusterView;
-use crate::tui::keymap::NEW_TOPIC;
-use crate::tui::pen::{Pen, styled, width};
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::mark;
+use crate::keymap::NEW_TOPIC;
+use crate::pen::{Pen, styled, width};
+use crate::theme::ColorRole;
+use crate::widgets::mark;
+use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 
 /// Draws the page into the frame's body.

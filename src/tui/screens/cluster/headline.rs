@@ -1,8 +1,8 @@
 //! The headline of a healthy cluster: its load, and faults that have no effect.
 
-use crate::common::picture::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
-use crate::tui::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
-use crate::tui::numbers::{format_count, plural};
+use crate::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
+use crate::numbers::{format_count, plural};
+use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
 
 /// The rate of an attached cluster is known after this time, in milliseconds.
 const MEASURED_MS: u64 = 10_000;
@@ -15,7 +15,7 @@ fn follower_only_broker(view: &ClusterView) -> Option<BrokerId> {
 }
 
 /// Nothing is wrong.
-pub(in crate::tui) fn healthy_headline(view: &ClusterView) -> Headline {
+pub(crate) fn healthy_headline(view: &ClusterView) -> Headline {
     let partitions = plural(u64::from(view.totals.partitions), "partition");
     let rate = format_count(view.totals.records_in_per_s);
     let faults = view.faults.len() as u64;

@@ -1,12 +1,12 @@
 //! The keys of the Cluster screen.
 
 use super::update;
-use crate::tui::keymap::{
+use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
     help_only, hint_only, key,
 };
-use crate::tui::update::changes;
-use crate::tui::widgets::hints::space_hint;
+use crate::update::changes;
+use crate::widgets::hints::space_hint;
 
 /// The demo workload.
 pub(super) const DEMO: KeyBinding =

@@ -1,7 +1,7 @@
 //! The Cluster screen: a column for each broker, a row for each partition, and a first page for an empty cluster.
 
 mod empty;
-pub(in crate::tui) mod headline;
+pub(crate) mod headline;
 mod help;
 mod keys;
 mod state;
@@ -11,11 +11,11 @@ mod view;
 pub use state::{ClusterPane, ClusterScreen, WINDOW_MS};
 pub use view::{has_first_heading, layout};
 
-pub(in crate::tui) use update::{move_event, select_partition, sort_by};
+pub(crate) use update::{move_event, select_partition, sort_by};
 
 use super::{ScreenSpec, defaults};
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
 
 /// The name, keys and handlers of the Cluster screen.
 pub const PARTS: ScreenSpec = ScreenSpec {

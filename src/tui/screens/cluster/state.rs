@@ -1,7 +1,7 @@
 //! The state of the Cluster screen.
 
-use crate::common::picture::view::{BrokerId, PartitionName, RowSort};
-use crate::tui::list::ListState;
+use crate::list::ListState;
+use kafkarium_observer::view::{BrokerId, PartitionName, RowSort};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

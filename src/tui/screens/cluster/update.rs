@@ -4,13 +4,13 @@
 
 use super::ClusterPane;
 use super::view::{Hit, hit_test};
-use crate::common::picture::view::{ClusterView, PartitionName, RowSort};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen, partition};
-use crate::tui::update::{changes, dismiss, press_key};
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::screens::{Click, Screen, partition};
+use crate::update::{changes, dismiss, press_key};
+use kafkarium_observer::view::{ClusterView, PartitionName, RowSort};
 use std::sync::Arc;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
@@ -43,7 +43,7 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Selects a partition in the list, which may be filtered.
-pub(in crate::tui) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
+pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
     model.cluster.list.filter_by(filter);
     model.cluster.list.jump_to(name);
@@ -77,7 +77,7 @@ pub(super) fn on_move(model: &mut Model, to: ListMove) -> Vec<Cmd> {
 }
 
 /// Selects the next or the previous event of the timeline.
-pub(in crate::tui) fn move_event(model: &mut Model, is_forward: bool) {
+pub(crate) fn move_event(model: &mut Model, is_forward: bool) {
     let events = &model.view.timeline.events;
     let now = model.cluster.event.and_then(|id| events.iter().position(|event| event.id == id));
     let next = match (now, is_forward) {
@@ -134,7 +134,7 @@ pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Changes the order. The selected row stays visible at its new place.
-pub(in crate::tui) fn sort_by(model: &mut Model, sort: RowSort) {
+pub(crate) fn sort_by(model: &mut Model, sort: RowSort) {
     model.cluster.sort = sort;
     model.cluster.list.is_index_pending = true;
 }

@@ -12,17 +12,17 @@
 //! that need attention.
 
 use super::{ClusterPane, empty, keys};
-use crate::common::picture::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, RowSort};
-use crate::tui::draw::draw_confirm_hint;
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{ClusterLayout, FrameLayout, HeightClass, LayoutInput, TableLine, WidthClass, table_lines};
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_offset, format_span};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_name, width};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::{broker_card, logbar, mark};
+use crate::draw::draw_confirm_hint;
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{ClusterLayout, FrameLayout, HeightClass, LayoutInput, TableLine, WidthClass, table_lines};
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_offset, format_span};
+use crate::pen::{Pen, StyledText, styled, truncate_name, width};
+use crate::screens::FilterPrompt;
+use crate::theme::{Background, ColorRole};
+use crate::widgets::{broker_card, logbar, mark};
+use kafkarium_observer::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, RowSort};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 

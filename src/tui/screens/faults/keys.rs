@@ -2,11 +2,11 @@
 
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
-use crate::tui::keymap::{
+use crate::keymap::{
     KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement::Faults, SUSPEND, help_only, hint_only, key,
 };
-use crate::tui::model::Model;
-use crate::tui::update::open_help;
+use crate::model::Model;
+use crate::update::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -3,14 +3,14 @@
 //! Invariants: each fault has a position on a scale, with its value beside it. A value that is not counted is `–`.
 
 use super::view::{FaultsLayout, end_name, inner_area, is_down, selected_ends};
-use crate::common::language::values::{ByteRate, ByteSize, duration_argument};
-use crate::common::link_faults::{CLIENTS, LinkFaults};
-use crate::common::picture::view::{BrokerId, ClusterView, LinkReplication, LinkView};
-use crate::tui::glyphs;
-use crate::tui::model::Model;
-use crate::tui::numbers::{format_bytes, format_count, format_round_span, format_span, plural};
-use crate::tui::pen::{Pen, StyledText, styled, width, wrap};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::{format_bytes, format_count, format_round_span, format_span, plural};
+use crate::pen::{Pen, StyledText, styled, width, wrap};
+use crate::theme::ColorRole;
+use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
+use kafkarium_command::values::{ByteRate, ByteSize, duration_argument};
+use kafkarium_observer::view::{BrokerId, ClusterView, LinkReplication, LinkView};
 use ratatui::layout::Rect;
 
 /// Cells for a setting's label and for its value.
@@ -129,7 +129,7 @@ fn draw_settings(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: R
     let mut pieces = delivery_chips(pen, link.faults, link.held);
     if link.faults.is_stopped() {
         let back = view.faults.iter().any(|fault| {
-            let kinds = [crate::common::picture::view::FaultKind::Cut, crate::common::picture::view::FaultKind::Loss];
+            let kinds = [kafkarium_observer::view::FaultKind::Cut, kafkarium_observer::view::FaultKind::Loss];
             fault.links.contains(&(link.ends.1, link.ends.0)) && kinds.contains(&fault.kind)
         });
         let note = if back { "   both directions" } else { "   this way only; the way back works" };
@@ -175,7 +175,7 @@ fn draw_settings(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: R
 fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: Rect) {
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
-    let is_back_cut = back.is_some_and(|fault| fault.kind == crate::common::picture::view::FaultKind::Cut);
+    let is_back_cut = back.is_some_and(|fault| fault.kind == kafkarium_observer::view::FaultKind::Cut);
     let forward = match () {
         () if from == CLIENTS => "requests",
         () if to == CLIENTS => "answers",

@@ -3,12 +3,12 @@
 //! Invariants: the selected link is visible. A cell names its fault in text, not only by colour.
 
 use super::view::{end_name, fault_mark, is_down, is_suspended, link_ends, selected_ends};
-use crate::common::picture::view::{ActiveFault, BrokerId, ClusterView};
-use crate::tui::glyphs;
-use crate::tui::model::Model;
-use crate::tui::numbers::format_span;
-use crate::tui::pen::{Pen, truncate_middle, width};
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::format_span;
+use crate::pen::{Pen, truncate_middle, width};
+use crate::theme::{Background, ColorRole};
+use kafkarium_observer::view::{ActiveFault, BrokerId, ClusterView};
 use ratatui::layout::Rect;
 
 /// The narrowest and the widest column of the matrix.

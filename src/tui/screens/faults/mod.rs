@@ -11,12 +11,12 @@ mod view;
 
 pub use state::{FaultsPane, FaultsScreen};
 
-pub(in crate::tui) use update::open_save_form;
+pub(crate) use update::open_save_form;
 
 use super::{ScreenSpec, defaults};
-use crate::common::picture::view::FaultsRequest;
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
+use kafkarium_observer::view::FaultsRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

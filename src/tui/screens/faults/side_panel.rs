@@ -5,15 +5,15 @@
 
 use super::FaultsPane;
 use super::view::{fault_mark, forecast_command};
-use crate::common::picture::view::{ActiveFault, BrokerState, ClusterView, ImpactKind, ImpactPoint, Severity};
-use crate::tui::glyphs;
-use crate::tui::keymap::key_for_command;
-use crate::tui::list::first_visible;
-use crate::tui::model::Model;
-use crate::tui::numbers::{format_count, format_span, plural};
-use crate::tui::overlays::palette;
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
-use crate::tui::theme::{Background, ColorRole, Theme};
+use crate::glyphs;
+use crate::keymap::key_for_command;
+use crate::list::first_visible;
+use crate::model::Model;
+use crate::numbers::{format_count, format_span, plural};
+use crate::overlays::palette;
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::theme::{Background, ColorRole, Theme};
+use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, ImpactKind, ImpactPoint, Severity};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 

@@ -1,7 +1,7 @@
-//! The state of the Faults screen. [`CLIENTS`](crate::common::link_faults::CLIENTS) stands for the clients.
+//! The state of the Faults screen. [`CLIENTS`](kafkarium_command::link_faults::CLIENTS) stands for the clients.
 
-use crate::common::picture::view::BrokerId;
-use crate::tui::list::ListState;
+use crate::list::ListState;
+use kafkarium_observer::view::BrokerId;
 
 /// The pane that has the keyboard focus.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

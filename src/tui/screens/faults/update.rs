@@ -5,17 +5,17 @@
 
 use super::FaultsPane;
 use super::view::{Hit, active_faults, hit_test, link_ends, selected_ends};
-use crate::common::language::values::format_link_end;
-use crate::common::link_faults::CLIENTS;
-use crate::common::picture::view::{BrokerCard, BrokerId};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::fault_form::{FaultForm, FormSubject};
-use crate::tui::overlays::{Overlay, menu};
-use crate::tui::screens::{Click, Screen, Wheel};
-use crate::tui::update::{changes, dismiss};
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::fault_form::{FaultForm, FormSubject};
+use crate::overlays::{Overlay, menu};
+use crate::screens::{Click, Screen, Wheel};
+use crate::update::{changes, dismiss};
+use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_command::values::format_link_end;
+use kafkarium_observer::view::{BrokerCard, BrokerId};
 use std::sync::Arc;
 
 /// The next pane, or the one before.
@@ -208,7 +208,7 @@ fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the form that saves the latest commands as a demo.
-pub(in crate::tui) fn open_save_form(model: &mut Model) {
+pub(crate) fn open_save_form(model: &mut Model) {
     let form = FaultForm::new(FormSubject::Save, &model.view);
     model.overlays.push(Overlay::Fault(Box::new(form)));
 }

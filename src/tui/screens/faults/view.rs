@@ -14,15 +14,15 @@
 //! Not here: the latency of healthy links, which is not measured.
 
 use super::{FaultsPane, keys, link, matrix, side_panel};
-use crate::common::link_faults::CLIENTS;
-use crate::common::picture::view::{BrokerId, BrokerState, ClusterView, FaultKind};
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::pen::{Pen, StyledText, styled};
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::hints::HintRow;
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::model::Model;
+use crate::pen::{Pen, StyledText, styled};
+use crate::theme::ColorRole;
+use crate::widgets::hints::HintRow;
+use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, FaultKind};
 use ratatui::layout::Rect;
 
 pub(super) use side_panel::selected_fault as active_faults;

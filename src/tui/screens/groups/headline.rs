@@ -5,15 +5,15 @@
 //!
 //! Not here: more important headlines (no broker runs, lost records).
 
-use crate::common::picture::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
-use crate::tui::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
-use crate::tui::numbers::{format_span, plural};
+use crate::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
+use crate::numbers::{format_span, plural};
+use kafkarium_observer::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
 
 /// A transaction that is open longer is worth a headline, in milliseconds.
 const LONG_TRANSACTION_MS: u64 = 10_000;
 
 /// Returns a headline if a transaction has been open for a long time.
-pub(in crate::tui) fn open_transaction(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn open_transaction(view: &ClusterView) -> Option<Headline> {
     let groups = view.groups.as_ref()?;
     let (row, open) =
         groups.transactions.iter().find_map(|row| Some((row, row.open.filter(|open| !open.is_ending)?)))?;
@@ -38,7 +38,7 @@ pub(in crate::tui) fn open_transaction(view: &ClusterView) -> Option<Headline> {
 }
 
 /// The state of the visible group, if it is worth a headline.
-pub(in crate::tui) fn for_selected_group(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn for_selected_group(view: &ClusterView) -> Option<Headline> {
     let group = view.groups.as_ref()?.detail.as_deref()?;
     let state_headline = match group.state {
         GroupState::NoCoordinator => no_coordinator_headline(group),
@@ -52,7 +52,7 @@ pub(in crate::tui) fn for_selected_group(view: &ClusterView) -> Option<Headline>
 }
 
 /// The group without progress for the longest time, on every screen.
-pub(in crate::tui) fn stuck_group(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn stuck_group(view: &ClusterView) -> Option<Headline> {
     let stuck = view.health.stuck.as_ref()?;
     Some(stuck_headline(stuck).about(ExplainSubject::Group(stuck.name.clone())))
 }

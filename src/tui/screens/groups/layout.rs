@@ -4,9 +4,9 @@
 
 use super::view::{ACTIVITY_CELLS, LIST_CELLS, has_side_list, list_rows, visible_groups};
 use super::{GroupsPane, GroupsScreen, share_group};
-use crate::common::picture::view::{GroupDetail, GroupPartition, GroupsView, PartitionName};
-use crate::tui::layout::{FrameLayout, HeightClass};
-use crate::tui::pen::width;
+use crate::layout::{FrameLayout, HeightClass};
+use crate::pen::width;
+use kafkarium_observer::view::{GroupDetail, GroupPartition, GroupsView, PartitionName};
 use ratatui::layout::{Position, Rect};
 use std::sync::Arc;
 

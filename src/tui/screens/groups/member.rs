@@ -4,10 +4,10 @@
 
 use super::partitions::format_time_lag;
 use super::view::member_activity;
-use crate::common::picture::view::{ClusterView, GroupDetail, GroupMember, GroupPartition, format_client_metrics};
-use crate::tui::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
-use crate::tui::pen::{Pen, styled, truncate_middle, truncate_name, width};
-use crate::tui::theme::ColorRole;
+use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
+use crate::pen::{Pen, styled, truncate_middle, truncate_name, width};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{ClusterView, GroupDetail, GroupMember, GroupPartition, format_client_metrics};
 use ratatui::layout::Rect;
 
 /// How wide the names of fields are.

@@ -1,6 +1,6 @@
 //! The Groups screen: consumer groups, their partitions and lag.
 
-pub(in crate::tui) mod headline;
+pub(crate) mod headline;
 mod help;
 mod keys;
 mod layout;
@@ -16,9 +16,9 @@ mod view;
 pub use state::{GroupsPane, GroupsScreen};
 
 use super::{Screen, ScreenSpec};
-use crate::common::picture::view::GroupsRequest;
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
+use kafkarium_observer::view::GroupsRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

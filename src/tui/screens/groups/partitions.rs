@@ -11,13 +11,13 @@
 use super::GroupsPane;
 use super::layout::{self, AssignmentGrid};
 use super::view::LAG_WARNING;
-use crate::common::picture::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition};
-use crate::tui::glyphs;
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
-use crate::tui::pen::{Pen, truncate_middle, truncate_name, width};
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::sparkline;
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
+use crate::pen::{Pen, truncate_middle, truncate_name, width};
+use crate::theme::{Background, ColorRole};
+use crate::widgets::sparkline;
+use kafkarium_observer::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition};
 use ratatui::layout::Rect;
 
 /// The width of the lag's last minute.

@@ -13,13 +13,13 @@
 
 use super::layout;
 use super::partitions::{PartitionTable, name_cells};
-use crate::common::picture::view::{ClusterView, GroupDetail, SharePartitionView};
-use crate::engine::share::snapshot::{ShareRecordRange, ShareRecordState};
-use crate::tui::glyphs;
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
+use crate::pen::{Pen, StyledText, styled, truncate_middle};
+use crate::theme::ColorRole;
+use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
+use kafkarium_observer::view::{ClusterView, GroupDetail, SharePartitionView};
 use ratatui::layout::Rect;
 
 /// The states, in the order of the columns.
@@ -237,7 +237,7 @@ fn strip_cells(shared: &SharePartitionView, width: u16) -> Vec<(ShareRecordState
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::PartitionName;
+    use kafkarium_observer::view::PartitionName;
 
     #[test]
     fn a_cell_shows_the_most_common_state_of_its_records() {

@@ -1,7 +1,7 @@
 //! The state of the Groups screen.
 
-use crate::common::picture::view::{GroupDetail, PartitionName};
-use crate::tui::list::ListState;
+use crate::list::ListState;
+use kafkarium_observer::view::{GroupDetail, PartitionName};
 use std::sync::Arc;
 
 /// The pane that has the keyboard focus.

@@ -11,12 +11,12 @@
 use super::layout::AssignmentGrid;
 use super::view::member_activity;
 use super::{GroupsPane, view};
-use crate::common::picture::view::{ClusterView, GroupDetail, GroupMember};
-use crate::tui::glyphs;
-use crate::tui::model::Model;
-use crate::tui::numbers::plural;
-use crate::tui::pen::{Pen, truncate_middle, width};
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::plural;
+use crate::pen::{Pen, truncate_middle, width};
+use crate::theme::{Background, ColorRole};
+use kafkarium_observer::view::{ClusterView, GroupDetail, GroupMember};
 use ratatui::layout::Rect;
 
 /// A task that processes records.

@@ -2,11 +2,11 @@
 //!
 //! Invariants: ids that do not fit are counted.
 
-use crate::common::picture::view::{GroupsView, OpenTransaction, TransactionRow};
-use crate::tui::glyphs;
-use crate::tui::numbers::format_span;
-use crate::tui::pen::{Pen, styled, truncate_middle};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::numbers::format_span;
+use crate::pen::{Pen, styled, truncate_middle};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{GroupsView, OpenTransaction, TransactionRow};
 use ratatui::layout::Rect;
 
 /// The most rows: the heading, and one for each id.

@@ -5,13 +5,13 @@
 use super::layout::{Hit, hit_test, partitions_by_lag, selected_partition};
 use super::view::rows_in_view;
 use super::{GroupsPane, GroupsScreen};
-use crate::common::picture::view::{GroupDetail, GroupMember, GroupsView};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::{ListMove, first_visible};
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen, Wheel, partition};
-use crate::tui::update::{changes, dismiss, open_palette};
+use crate::layout::FrameLayout;
+use crate::list::{ListMove, first_visible};
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::screens::{Click, Screen, Wheel, partition};
+use crate::update::{changes, dismiss, open_palette};
+use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsView};
 use std::sync::Arc;
 
 /// A key of movement, in the list of the pane.

@@ -13,21 +13,21 @@
 
 use super::layout::{AssignmentGrid, GroupsLayout};
 use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
-use crate::common::picture::view::{
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::list::{VisibleRange, visible_range};
+use crate::model::Model;
+use crate::numbers::{LOADING, UNKNOWN, format_count, format_lag, format_span, plural};
+use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
+use crate::screens::FilterPrompt;
+use crate::theme::{Background, ColorRole};
+use crate::widgets::hints::HintRow;
+use crate::widgets::sparkline;
+use kafkarium_observer::view::{
     ClusterView, GroupDetail, GroupMember, GroupRebalance, GroupRow, GroupState, GroupsView, PartitionName,
     RebalanceEffect, with_short_ids,
 };
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::list::{VisibleRange, visible_range};
-use crate::tui::model::Model;
-use crate::tui::numbers::{LOADING, UNKNOWN, format_count, format_lag, format_span, plural};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::sparkline;
 use ratatui::layout::Rect;
 
 /// A member reads a partition.

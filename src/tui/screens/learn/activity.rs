@@ -3,13 +3,13 @@
 //!
 //! Invariant: a client is shown with its last response; consecutive errors are counted.
 
-use crate::common::language::timeouts::{format_with_kafka_default, kafka_defaults};
-use crate::common::picture::view::{BrokerCard, ClusterView, WireEnd, WireMessage, WireState, short_client};
-use crate::tui::glyphs;
-use crate::tui::numbers::format_span;
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::mark;
+use crate::glyphs;
+use crate::numbers::format_span;
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
+use crate::theme::ColorRole;
+use crate::widgets::mark;
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
+use kafkarium_observer::view::{BrokerCard, ClusterView, WireEnd, WireMessage, WireState, short_client};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,14 +1,14 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
 use super::update::{self, if_lesson_open, if_user_controls};
-use crate::common::picture::view::{LessonState, LessonView};
-use crate::tui::keymap::{
+use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
     help_only, hint_only, key,
 };
-use crate::tui::model::Model;
-use crate::tui::update::{changes, open_consume_form, open_produce_form, open_topic_form};
-use crate::tui::widgets::hints::space_hint;
+use crate::model::Model;
+use crate::update::{changes, open_consume_form, open_produce_form, open_topic_form};
+use crate::widgets::hints::space_hint;
+use kafkarium_observer::view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

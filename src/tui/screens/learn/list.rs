@@ -2,16 +2,16 @@
 
 use super::LearnScreen;
 use super::view::fit_title;
-use crate::common::lessons::lessons as all;
-use crate::common::picture::lesson_model::Lesson;
-use crate::tui::glyphs;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::list::{VisibleRange, index_at_row, visible_range};
-use crate::tui::model::Model;
-use crate::tui::numbers::plural;
-use crate::tui::pen::{Pen, styled, wrap};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::{Background, ColorRole};
+use crate::glyphs;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::list::{VisibleRange, index_at_row, visible_range};
+use crate::model::Model;
+use crate::numbers::plural;
+use crate::pen::{Pen, styled, wrap};
+use crate::screens::FilterPrompt;
+use crate::theme::{Background, ColorRole};
+use kafkarium_lessons::lessons as all;
+use kafkarium_observer::lesson_model::Lesson;
 use ratatui::layout::Rect;
 
 /// The list, and the description of the selected lesson.
@@ -114,7 +114,11 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
         }
     };
     let audience = lesson.level.map_or_else(String::new, |level| format!("For {}, ", level.name()));
-    line(pen, &format!("You learn {}. {audience}{} min.", lesson.teaches, lesson.minutes()), ColorRole::Text);
+    line(
+        pen,
+        &format!("You learn {}. {audience}{} min.", lesson.teaches, kafkarium_lessons::duration_minutes(lesson)),
+        ColorRole::Text,
+    );
     if !is_short {
         line(pen, "", ColorRole::Text);
         for (at, scene) in lesson.scenes.iter().enumerate() {

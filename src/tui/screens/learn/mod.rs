@@ -4,7 +4,7 @@ mod activity;
 mod help;
 mod keys;
 mod list;
-pub(in crate::tui) mod presenter;
+pub(crate) mod presenter;
 pub mod scores;
 mod state;
 pub mod text;
@@ -15,12 +15,12 @@ pub mod votes;
 pub use state::LearnScreen;
 pub use view::{screen_for_focus, stage_frame};
 
-pub(in crate::tui) use update::open;
-pub(in crate::tui) use view::draw_headline;
+pub(crate) use update::open;
+pub(crate) use view::draw_headline;
 
 use super::{Screen, ScreenSpec, defaults, wire};
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

@@ -6,15 +6,15 @@
 
 use super::text::{LessonText, choice_letter};
 use super::votes::Votes;
-use crate::common::picture::lesson_model::{QuizQuestion, ShownPart};
-use crate::common::picture::view::{ClusterView, LessonPage, LessonState, LessonView};
-use crate::tui::glyphs;
-use crate::tui::layout::FrameLayout;
-use crate::tui::model::Model;
-use crate::tui::pen::{Pen, styled, styled_width, wrap};
-use crate::tui::theme::{Background, ColorRole, Theme};
-use crate::tui::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
-use crate::tui::widgets::styled_text::StyledRow;
+use crate::glyphs;
+use crate::layout::FrameLayout;
+use crate::model::Model;
+use crate::pen::{Pen, styled, styled_width, wrap};
+use crate::theme::{Background, ColorRole, Theme};
+use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
+use crate::widgets::styled_text::StyledRow;
+use kafkarium_observer::lesson_model::{QuizQuestion, ShownPart};
+use kafkarium_observer::view::{ClusterView, LessonPage, LessonState, LessonView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
@@ -110,7 +110,7 @@ impl Footer<'_> {
 }
 
 /// Draws the lesson over everything.
-pub(in crate::tui) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
+pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
     pen.clear(area, Background::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };

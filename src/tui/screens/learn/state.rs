@@ -2,11 +2,11 @@
 
 use super::scores::LessonScores;
 use super::votes::Votes;
-use crate::common::lessons::lessons;
-use crate::common::picture::lesson_model::{Lesson, LessonFocus, ShownPart};
-use crate::common::picture::view::LessonView;
-use crate::tui::list::ListState;
-use crate::tui::search::lesson_matches;
+use crate::list::ListState;
+use crate::search::lesson_matches;
+use kafkarium_lessons::lessons;
+use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownPart};
+use kafkarium_observer::view::LessonView;
 
 /// The state of the Learn screen: the list of lessons, the scores, and the position in the open lesson.
 #[derive(Debug, Clone, Default)]

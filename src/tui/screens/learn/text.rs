@@ -3,14 +3,14 @@
 //! Invariants: a pure function of the lesson, the theme and the width, so that drawing and scrolling agree on page
 //! breaks.
 
-use crate::common::language::Command;
-use crate::common::lessons::next_lesson;
-use crate::common::picture::lesson_model::{LessonLine, LineAction, Paragraph, QuizQuestion, ShownPart, TextSpan};
-use crate::common::picture::view::{LessonPage, LessonState, LessonView};
-use crate::tui::glyphs;
-use crate::tui::pen::{StyledText, styled, width};
-use crate::tui::theme::{ColorRole, Theme};
-use crate::tui::widgets::styled_text::{self, StyledRow};
+use crate::glyphs;
+use crate::pen::{StyledText, styled, width};
+use crate::theme::{ColorRole, Theme};
+use crate::widgets::styled_text::{self, StyledRow};
+use kafkarium_command::Command;
+use kafkarium_lessons::next_lesson;
+use kafkarium_observer::lesson_model::{LessonLine, LineAction, Paragraph, QuizQuestion, ShownPart, TextSpan};
+use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
 
 /// The most rows of a command's output; the text has the important parts.
 const OUTPUT_ROWS: usize = 12;

@@ -5,18 +5,18 @@
 
 use super::text::LessonText;
 use super::{LearnScreen, list, view as look};
-use crate::common::lessons::lessons;
-use crate::common::picture::lesson_model::{Lesson, LessonFocus};
-use crate::common::picture::view::{LessonAction, LessonState, LessonView};
-use crate::tui::keymap::KeyAction;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::{Overlay, confirm::ConfirmDialog};
-use crate::tui::screens::{Click, Screen, partition};
-use crate::tui::update::{dismiss, open_help};
+use crate::keymap::KeyAction;
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::{Overlay, confirm::ConfirmDialog};
+use crate::screens::{Click, Screen, partition};
+use crate::update::{dismiss, open_help};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_lessons::lessons;
+use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
+use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -154,7 +154,7 @@ pub(super) fn if_user_controls(model: &mut Model, action: KeyAction) -> Vec<Cmd>
 }
 
 /// Opens a lesson, as `learn NAME` does.
-pub(in crate::tui) fn open(model: &mut Model, demo: &Lesson) -> Vec<Cmd> {
+pub(crate) fn open(model: &mut Model, demo: &Lesson) -> Vec<Cmd> {
     model.screen = Screen::Learn;
     model.learn.select(&demo.name);
     vec![Cmd::Lesson(LessonAction::Open(demo.name.as_str().into()))]

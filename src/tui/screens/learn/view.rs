@@ -16,18 +16,18 @@
 
 use super::text::{self, LessonText};
 use super::{activity, keys, list};
-use crate::common::picture::lesson_model::{LessonFocus, ShownPart};
-use crate::common::picture::view::{ClusterView, LessonState, LessonView};
-use crate::tui::draw::draw_confirm_hint;
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::numbers::{format_time, plural};
-use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
-use crate::tui::screens::Screen;
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::hints::HintRow;
+use crate::draw::draw_confirm_hint;
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::model::Model;
+use crate::numbers::{format_time, plural};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::screens::Screen;
+use crate::theme::{Background, ColorRole};
+use crate::widgets::hints::HintRow;
+use kafkarium_observer::lesson_model::{LessonFocus, ShownPart};
+use kafkarium_observer::view::{ClusterView, LessonState, LessonView};
 use ratatui::layout::Rect;
 
 /// The areas of a lesson.
@@ -206,7 +206,7 @@ pub(super) fn draw_focused_screen(
 }
 
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.
-pub(in crate::tui) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: FrameLayout) {
+pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: FrameLayout) {
     let theme = pen.theme;
     let (x, y, end) =
         (frame.area.x + u16::from(frame.width != WidthClass::Narrow), frame.headline, frame.area.right() - 1);
@@ -259,7 +259,7 @@ pub(super) fn fit_title(text: &str, cells: u16) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::layout::TimelineShare;
+    use crate::layout::TimelineShare;
 
     #[test]
     fn nothing_overlaps_at_any_size() {

@@ -3,11 +3,11 @@
 //!
 //! Invariant: while hands are counted, digits do not open other screens.
 
-use crate::common::picture::view::{LessonAction, LessonView};
-use crate::tui::msg::Cmd;
-use crate::tui::pen::{Pen, width};
-use crate::tui::theme::ColorRole;
+use crate::msg::Cmd;
+use crate::pen::{Pen, width};
+use crate::theme::ColorRole;
 use crossterm::event::KeyCode;
+use kafkarium_observer::view::{LessonAction, LessonView};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
 

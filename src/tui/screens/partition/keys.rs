@@ -1,14 +1,14 @@
 //! The keys of the Partition screen.
 
 use super::update;
-use crate::tui::keymap::{
+use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
     help_only, hint_only, key,
 };
-use crate::tui::layout::WidthClass;
-use crate::tui::model::Model;
-use crate::tui::update::changes;
-use crate::tui::widgets::hints::space_hint;
+use crate::layout::WidthClass;
+use crate::model::Model;
+use crate::update::changes;
+use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -11,13 +11,13 @@ mod view;
 
 pub use state::PartitionScreen;
 
-pub(in crate::tui) use update::{on_view, open, open_at, update_axis};
+pub(crate) use update::{on_view, open, open_at, update_axis};
 
 use super::{ScreenSpec, defaults};
-use crate::common::picture::view::PartitionDetailRequest;
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
-use crate::tui::model::Model;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
+use crate::model::Model;
+use kafkarium_observer::view::PartitionDetailRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

@@ -3,12 +3,12 @@
 //! Invariant: a list that is cut names its length.
 
 use super::view::join_brokers;
-use crate::common::picture::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaRole};
-use crate::tui::glyphs;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::numbers::{UNKNOWN, format_offset, plural};
-use crate::tui::pen::{Pen, styled, truncate_middle, width};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::numbers::{UNKNOWN, format_offset, plural};
+use crate::pen::{Pen, styled, truncate_middle, width};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaRole};
 use ratatui::layout::Rect;
 
 /// The number of tables, for steps through them if not all fit.

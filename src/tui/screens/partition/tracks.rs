@@ -5,18 +5,18 @@
 //! unknown epochs have none.
 
 use super::view::{PartitionLayout, ReplicaTrack, name_width, selected_replica};
-use crate::common::picture::view::{
+use crate::glyphs;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_lag, format_offset, plural};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::theme::ColorRole;
+use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
+use crate::widgets::mark;
+use crate::widgets::offset_axis::OffsetAxis;
+use kafkarium_observer::view::{
     BrokerState, ClusterView, PartitionDetailView, ReplicaDetail, ReplicaRole, TruncationStage,
 };
-use crate::tui::glyphs;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_lag, format_offset, plural};
-use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
-use crate::tui::widgets::mark;
-use crate::tui::widgets::offset_axis::OffsetAxis;
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::collections::BTreeSet;
@@ -374,7 +374,7 @@ fn draw_divergent_tail(
     }
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
-        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::tui::theme::Background::Canvas);
+        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::Background::Canvas);
         pen.repeat(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         if word != ONLY_HERE_LABEL {
             pen.text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));

@@ -4,12 +4,12 @@
 //! the numbers in the text are those of the partition.
 
 use super::view::format_record_count;
-use crate::common::picture::view::{PartitionDetailView, Truncation, TruncationStage};
-use crate::tui::glyphs;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::numbers::format_offset;
-use crate::tui::pen::{Pen, styled, wrap};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::numbers::format_offset;
+use crate::pen::{Pen, styled, wrap};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{PartitionDetailView, Truncation, TruncationStage};
 use ratatui::layout::Rect;
 
 /// The number of a step.

@@ -4,14 +4,14 @@
 //! are computed from the newest view, once for each.
 
 use super::view::{self, Hit};
-use crate::common::picture::view::PartitionName;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen, Wheel};
-use crate::tui::update::{changes, dismiss, open_palette};
-use crate::tui::widgets::offset_axis;
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::screens::{Click, Screen, Wheel};
+use crate::update::{changes, dismiss, open_palette};
+use crate::widgets::offset_axis;
+use kafkarium_observer::view::PartitionName;
 use std::sync::Arc;
 
 /// The cells of a single record: its border and the last digits of its offset.
@@ -68,7 +68,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the screen for the selected partition.
-pub(in crate::tui) fn open(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {
     if let Some(name) = &mut model.cluster.list.selected {
         name.partition = name.partition.max(0);
         // When the user goes back, the list has a row for it.
@@ -83,7 +83,7 @@ pub(in crate::tui) fn open(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens a partition, at an offset.
-pub(in crate::tui) fn open_at(model: &mut Model, name: Option<PartitionName>, offset: Option<i64>) {
+pub(crate) fn open_at(model: &mut Model, name: Option<PartitionName>, offset: Option<i64>) {
     if let Some(name) = name {
         model.cluster.list.filter.clear();
         select_partition(model, name);
@@ -179,7 +179,7 @@ pub(super) fn replay_truncation(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// A new view: the axis follows.
-pub(in crate::tui) fn on_view(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
     if model.displayed_screen() == Screen::Partition {
         update_axis(model);
     }
@@ -187,7 +187,7 @@ pub(in crate::tui) fn on_view(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Computes the start of the axis and the offsets per cell.
-pub(in crate::tui) fn update_axis(model: &mut Model) {
+pub(crate) fn update_axis(model: &mut Model) {
     let snapshot = Arc::clone(&model.view);
     let (Some(xray), Some(frame)) = (snapshot.partition_detail.as_deref(), model.displayed_frame()) else { return };
     if model.cluster.list.selected.as_ref() != Some(&xray.name) {

@@ -11,17 +11,17 @@
 //! Invariants: drawing and the mouse share [`layout`]. Only one range of offsets of one partition is drawn.
 
 use super::{PartitionScreen, keys, tables, tracks, truncation};
-use crate::common::picture::view::{BrokerId, ClockMode, ClusterView, PartitionDetailView, Truncation};
-use crate::tui::draw::draw_confirm_hint;
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_count, format_offset, plural};
-use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::offset_axis::OffsetAxis;
+use crate::draw::draw_confirm_hint;
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_count, format_offset, plural};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::theme::ColorRole;
+use crate::widgets::hints::HintRow;
+use crate::widgets::offset_axis::OffsetAxis;
+use kafkarium_observer::view::{BrokerId, ClockMode, ClusterView, PartitionDetailView, Truncation};
 use ratatui::layout::Rect;
 
 /// The rows of the screen on the smallest terminal.
@@ -345,7 +345,7 @@ pub(super) fn format_record_count(truncation: &Truncation) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tui::layout::TimelineShare;
+    use crate::layout::TimelineShare;
 
     fn frame(columns: u16, rows: u16) -> FrameLayout {
         FrameLayout::new(Rect::new(0, 0, columns, rows), TimelineShare::Less).expect("large enough")

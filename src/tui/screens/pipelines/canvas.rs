@@ -7,10 +7,10 @@
 
 use super::PipelineNode;
 use super::layout::{EdgeSegment, GraphLayout, NodeSlot};
-use crate::common::picture::view::{PipelineEdge, Pipelines};
-use crate::tui::numbers::{format_count, format_lag};
-use crate::tui::pen::{Pen, width};
-use crate::tui::theme::ColorRole;
+use crate::numbers::{format_count, format_lag};
+use crate::pen::{Pen, width};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{PipelineEdge, Pipelines};
 use ratatui::layout::{Position, Rect};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,13 +1,13 @@
 //! The details of an application or topic.
 
 use super::PipelineNode;
-use crate::common::picture::view::{
+use crate::glyphs;
+use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_span, plural};
+use crate::pen::{Pen, truncate_middle, wrap};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{
     Application, ClusterView, PartitionSeverity, PipelineEdge, PipelineTopic, Pipelines, format_client_metrics,
 };
-use crate::tui::glyphs;
-use crate::tui::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_span, plural};
-use crate::tui::pen::{Pen, truncate_middle, wrap};
-use crate::tui::theme::ColorRole;
 use ratatui::layout::Rect;
 
 /// Cells of a label.

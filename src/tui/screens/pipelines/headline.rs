@@ -2,9 +2,9 @@
 //!
 //! Not here: problems of the cluster, which come first.
 
-use crate::common::picture::view::{Bottleneck, ClusterView, ExplainSubject, Pipelines};
-use crate::tui::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
-use crate::tui::numbers::{format_count, format_span, plural};
+use crate::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
+use crate::numbers::{format_count, format_span, plural};
+use kafkarium_observer::view::{Bottleneck, ClusterView, ExplainSubject, Pipelines};
 use std::sync::Arc;
 
 /// The headline of the screen if the cluster has no problem.

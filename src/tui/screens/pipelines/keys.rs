@@ -1,8 +1,8 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::tui::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
-use crate::tui::widgets::hints::space_hint;
+use crate::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
+use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -10,7 +10,7 @@
 //! Not here: terminal cells (`canvas`).
 
 use super::PipelineNode;
-use crate::common::picture::view::Pipelines;
+use kafkarium_observer::view::Pipelines;
 use std::collections::BTreeMap;
 
 /// How often the rows are aligned, in each direction.
@@ -285,7 +285,7 @@ impl GraphLayout {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::picture::view::{Application, PipelineEdge, PipelineTopic};
+    use kafkarium_observer::view::{Application, PipelineEdge, PipelineTopic};
     use std::sync::Arc;
 
     fn pipelines(applications: &[(&str, &[&str], &[&str])]) -> Pipelines {

@@ -14,11 +14,11 @@ mod view;
 
 pub use state::{PipelineNode, PipelinesScreen, TapRequest, TapState};
 
-pub(in crate::tui) use update::{on_records, request_records};
+pub(crate) use update::{on_records, request_records};
 
 use super::{Screen, ScreenSpec, defaults};
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
 
 /// How many samples the histories have: as many cells as a box shows.
 const SAMPLES: usize = 16;

@@ -5,12 +5,12 @@
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
 use super::state::TapState;
-use crate::common::picture::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
-use crate::common::picture::view::ClusterView;
-use crate::tui::pen::{Pen, truncate_middle, truncate_words, width, wrap};
-use crate::tui::screens::records::{format_timestamp, to_single_line};
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::json;
+use crate::pen::{Pen, truncate_middle, truncate_words, width, wrap};
+use crate::screens::records::{format_timestamp, to_single_line};
+use crate::theme::ColorRole;
+use crate::widgets::json;
+use kafkarium_observer::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
+use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 use serde_json::Value;
 

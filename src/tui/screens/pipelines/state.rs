@@ -1,9 +1,9 @@
 //! The state of the Pipelines screen.
 
-use crate::common::language::Reply;
-use crate::common::picture::pipelines::record_pairs::RecordSample;
-use crate::common::picture::view::{Application, Pipelines};
-use crate::tui::list::ListState;
+use crate::list::ListState;
+use kafkarium_command::Reply;
+use kafkarium_observer::pipelines::record_pairs::RecordSample;
+use kafkarium_observer::view::{Application, Pipelines};
 use std::sync::Arc;
 
 /// A selectable item.

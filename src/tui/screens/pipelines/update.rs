@@ -5,15 +5,15 @@
 use super::canvas::BoxGrid;
 use super::layout::{GraphLayout, NodeSlot};
 use super::{PipelineNode, TapRequest, TapState, list, view};
-use crate::common::language::{self as wish, Command, Reply};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen, records};
-use crate::tui::search::matches_search;
-use crate::tui::update::dismiss;
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::screens::{Click, Screen, records};
+use crate::search::matches_search;
+use crate::update::dismiss;
 use crossterm::event::KeyEvent;
+use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
 
 /// A key of movement: along the lines, and up and down in a column.
@@ -137,7 +137,7 @@ const REQUEST_TIMEOUT_MS: u64 = 30_000;
 const RECORDS: usize = 60;
 
 /// Requests the records of the selected application, if they are shown and there may be newer ones.
-pub(in crate::tui) fn request_records(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn request_records(model: &mut Model) -> Vec<Cmd> {
     if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.tap_state.is_none() {
         return Vec::new();
     }
@@ -153,14 +153,18 @@ pub(in crate::tui) fn request_records(model: &mut Model) -> Vec<Cmd> {
     if !is_due {
         return Vec::new();
     }
-    let options = wish::PipelineRecordsArgs { records: true, max: RECORDS, ..wish::PipelineRecordsArgs::default() };
+    let options = kafkarium_command::PipelineRecordsArgs {
+        records: true,
+        max: RECORDS,
+        ..kafkarium_command::PipelineRecordsArgs::default()
+    };
     let line = Command::Pipelines { name: Some(name.to_string()), tapping: options }.to_string();
     tapping.request = Some(TapRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
     vec![Cmd::Query(line)]
 }
 
 /// The answer to [`Cmd::Query`].
-pub(in crate::tui) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
+pub(crate) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
     if let Some(tapping) = &mut model.pipelines.tap_state {
         tapping.on_response(reply);
     }

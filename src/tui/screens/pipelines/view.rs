@@ -11,16 +11,16 @@
 use super::canvas::{self, BoxGrid};
 use super::layout::GraphLayout;
 use super::{PipelineNode, TapState, details, keys, list, records, update};
-use crate::common::picture::view::{ClusterView, PartitionSeverity, Pipelines};
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::sparkline;
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::model::Model;
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
+use crate::screens::FilterPrompt;
+use crate::theme::ColorRole;
+use crate::widgets::hints::HintRow;
+use crate::widgets::sparkline;
+use kafkarium_observer::view::{ClusterView, PartitionSeverity, Pipelines};
 use ratatui::layout::Rect;
 
 /// Whether there is only room for a list.

@@ -2,8 +2,8 @@
 //!
 //! Invariant: the inserted text is valid, with the quotes that a name needs.
 
-use crate::common::files::saved_queries::CLUSTER_TABLES;
-use crate::common::language::DisplayRecord;
+use kafkarium_command::DisplayRecord;
+use kafkarium_text::saved_queries::CLUSTER_TABLES;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,9 +1,9 @@
 //! The keys of the SQL editor.
 
 use super::update;
-use crate::tui::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
-use crate::tui::model::Model;
-use crate::tui::widgets::hints::space_hint;
+use crate::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
+use crate::model::Model;
+use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -9,11 +9,11 @@ mod view;
 
 pub use state::QueryScreen;
 
-pub(in crate::tui) use update::{open, open_and_run, open_saved_menu, run_saved};
+pub(crate) use update::{open, open_and_run, open_saved_menu, run_saved};
 
 use super::{ScreenSpec, defaults, topics};
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::TimelineShare;
+use crate::keymap::KeyTable;
+use crate::layout::TimelineShare;
 
 /// The parts of a screen; it has no tab of its own.
 pub const PARTS: ScreenSpec = ScreenSpec {

@@ -1,8 +1,8 @@
 //! The state of the SQL editor: the text, the last query, and its result.
 
 use super::completion::{KnownFields, Suggestions, suggest};
-use crate::common::picture::view::{SqlResult, SqlState, TailBatch};
-use crate::tui::list::ListState;
+use crate::list::ListState;
+use kafkarium_observer::view::{SqlResult, SqlState, TailBatch};
 use std::sync::Arc;
 use tui_input::Input;
 

@@ -5,23 +5,23 @@
 use super::completion::{Suggestions, quote_table_name};
 use super::state::QueryScreen;
 use super::view::rows_in_view;
-use crate::common::picture::view::{ReadRequest, TailStart};
-use crate::tui::headline::HeadlineLevel;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::{self, menu::MenuItem};
-use crate::tui::screens::{Click, Screen};
-use crate::tui::update::{changes, dismiss, show_toast, time};
+use crate::headline::HeadlineLevel;
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::{self, menu::MenuItem};
+use crate::screens::{Click, Screen};
+use crate::update::{changes, dismiss, show_toast, time};
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use kafkarium_observer::view::{ReadRequest, TailStart};
 use tui_input::Input;
 
 /// The records of each partition that show the fields.
 const SAMPLE_PER_PARTITION: u32 = 20;
 
 /// Opens the editor with a query for a topic.
-pub(in crate::tui) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
+pub(crate) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
     let sql = match topic {
         "" => String::new(),
         topic => format!("select * from {} where timestamp > ago('5 min') limit 100", quote_table_name(topic)),
@@ -30,14 +30,14 @@ pub(in crate::tui) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
 }
 
 /// Opens a query and runs it.
-pub(in crate::tui) fn open_and_run(model: &mut Model, sql: &str) -> Vec<Cmd> {
+pub(crate) fn open_and_run(model: &mut Model, sql: &str) -> Vec<Cmd> {
     let mut cmds = open_editor(model, "", sql.to_owned());
     cmds.extend(run_query(model));
     cmds
 }
 
 /// Runs a saved query.
-pub(in crate::tui) fn run_saved(model: &mut Model, sql: &str) -> Vec<Cmd> {
+pub(crate) fn run_saved(model: &mut Model, sql: &str) -> Vec<Cmd> {
     let Some(query) = &mut model.query else { return open_and_run(model, sql) };
     query.input = Input::new(sql.to_owned());
     run_query(model)
@@ -110,7 +110,7 @@ pub(super) fn list_saved(_: &mut Model) -> Vec<Cmd> {
 pub(super) fn copy_result(model: &mut Model) -> Vec<Cmd> {
     let Some(result) = model.query.as_ref().and_then(QueryScreen::result) else { return Vec::new() };
     let mut lines = vec![result.columns.join("\t")];
-    let row = |row: &Vec<crate::common::picture::view::SqlCell>| {
+    let row = |row: &Vec<kafkarium_observer::view::SqlCell>| {
         row.iter().map(|cell| cell.text.as_str()).collect::<Vec<_>>().join("\t")
     };
     lines.extend(result.rows.iter().map(row));
@@ -235,7 +235,7 @@ pub(super) fn on_paste(model: &mut Model, text: &str) {
 }
 
 /// Opens a menu with the saved queries.
-pub(in crate::tui) fn open_saved_menu(model: &mut Model, names: &[String]) -> Vec<Cmd> {
+pub(crate) fn open_saved_menu(model: &mut Model, names: &[String]) -> Vec<Cmd> {
     if names.is_empty() {
         show_toast(model, HeadlineLevel::Notice, "No query is saved yet: s saves this one.".to_owned(), String::new());
         return Vec::new();

@@ -13,17 +13,17 @@
 
 use super::keys;
 use super::state::QueryScreen;
-use crate::common::picture::view::{ClusterView, SqlResult};
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::{first_visible, visible_range};
-use crate::tui::model::Model;
-use crate::tui::numbers::format_count;
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::chart::{ChartPoint, parse_position, render_chart};
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::{glyphs, overlays};
+use crate::keymap::KeyTable;
+use crate::layout::FrameLayout;
+use crate::list::{first_visible, visible_range};
+use crate::model::Model;
+use crate::numbers::format_count;
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
+use crate::theme::{Background, ColorRole};
+use crate::widgets::chart::{ChartPoint, parse_position, render_chart};
+use crate::widgets::hints::HintRow;
+use crate::{glyphs, overlays};
+use kafkarium_observer::view::{ClusterView, SqlResult};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use unicode_width::UnicodeWidthChar;
@@ -101,7 +101,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Fra
     let Some(result) = query.result().filter(|_| area.height > 0) else { return };
     let mut area = area;
     if !result.problem.is_empty() {
-        for line in crate::tui::pen::wrap(&result.problem, area.width.saturating_sub(2)).iter().take(4) {
+        for line in crate::pen::wrap(&result.problem, area.width.saturating_sub(2)).iter().take(4) {
             let text = format!("{} {line}", glyphs::ATTENTION);
             pen.text(area.x, area.y, area.width, &text, pen.theme.fg(ColorRole::Dead));
             area = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
@@ -240,7 +240,7 @@ fn draw_table(pen: &mut Pen<'_>, query: &QueryScreen, result: &SqlResult, area: 
 /// The last column as bars, or as a line if the first one grows.
 fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
     let theme = pen.theme;
-    let point = |row: &Vec<crate::common::picture::view::SqlCell>| {
+    let point = |row: &Vec<kafkarium_observer::view::SqlCell>| {
         let (last, names) = row.split_last()?;
         let label: Vec<&str> = names.iter().map(|cell| cell.text.as_str()).collect();
         let at = names.first().and_then(|cell| cell.number.or_else(|| parse_position(&cell.text)));

@@ -1,15 +1,15 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::common::picture::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReach};
-use crate::tui::headline::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
-use crate::tui::numbers::{format_span, plural};
+use crate::headline::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
+use crate::numbers::{format_span, plural};
+use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReach};
 
 /// How long the headline reports an election.
 const RECENT_ELECTION_MS: u64 = 5_000;
 
 /// The problem that stops the quorum.
-pub(in crate::tui) fn quorum_problem(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn quorum_problem(view: &ClusterView) -> Option<Headline> {
     let since = view.health.no_controller_since_ms;
     let ago = since.map(|since| format_span(view.at_ms.saturating_sub(since)));
     match (&view.health.election, ago) {
@@ -181,7 +181,7 @@ fn no_controller_headline(ago: &str) -> Headline {
 }
 
 /// On the Quorum screen: a new leader was elected.
-pub(in crate::tui) fn new_controller(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn new_controller(view: &ClusterView) -> Option<Headline> {
     let quorum = view.quorum.as_ref()?;
     let [.., before, term] = quorum.terms.as_slice() else { return None };
     let ago_ms = view.at_ms.saturating_sub(term.from_ms);
@@ -216,7 +216,7 @@ pub(in crate::tui) fn new_controller(view: &ClusterView) -> Option<Headline> {
 }
 
 /// On the Quorum screen: one more voter must not fail.
-pub(in crate::tui) fn no_spare_voter(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn no_spare_voter(view: &ClusterView) -> Option<Headline> {
     let quorum = view.quorum.as_ref()?;
     let voters = || quorum.replicas.iter().filter(|replica| replica.is_voter);
     let (all, up) = (voters().count(), voters().filter(|replica| replica.reach == QuorumReach::Majority).count());
@@ -240,7 +240,7 @@ pub(in crate::tui) fn no_spare_voter(view: &ClusterView) -> Option<Headline> {
 }
 
 /// On the Quorum screen, when nothing is wrong.
-pub(in crate::tui) fn healthy(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
     let quorum = view.quorum.as_ref().filter(|_| view.faults.is_empty())?;
     let term = quorum.terms.last().filter(|term| term.until_ms.is_none())?;
     let since = format_span(view.at_ms.saturating_sub(term.from_ms));

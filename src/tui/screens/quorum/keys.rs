@@ -1,13 +1,13 @@
 //! The keys of the Quorum screen.
 
 use super::update;
-use crate::tui::keymap::{
+use crate::keymap::{
     CONSUME, CUT, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND, help_only,
     hint_only, key,
 };
-use crate::tui::model::Model;
-use crate::tui::update::open_help;
-use crate::tui::widgets::hints::space_hint;
+use crate::model::Model;
+use crate::update::open_help;
+use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

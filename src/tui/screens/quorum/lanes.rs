@@ -4,12 +4,12 @@
 //! no colour where it has no records.
 
 use super::view::replica_mark;
-use crate::common::picture::view::{QuorumReach, QuorumReplica, QuorumState, QuorumView};
-use crate::tui::glyphs;
-use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
-use crate::tui::numbers::{format_offset, plural};
-use crate::tui::pen::{Pen, styled, width};
-use crate::tui::theme::{ColorRole, Theme};
+use crate::glyphs;
+use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::numbers::{format_offset, plural};
+use crate::pen::{Pen, styled, width};
+use crate::theme::{ColorRole, Theme};
+use kafkarium_observer::view::{QuorumReach, QuorumReplica, QuorumState, QuorumView};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 

@@ -2,13 +2,13 @@
 //!
 //! Invariants: the newest come first, and the oldest are left out.
 
-use crate::common::picture::view::{ClusterView, LeaderTerm, MetadataLine, QuorumMessage, QuorumView, VoteRecord};
-use crate::tui::glyphs;
-use crate::tui::list::visible_range;
-use crate::tui::model::Model;
-use crate::tui::numbers::{format_offset, format_round_span, format_span, plural};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
-use crate::tui::theme::ColorRole;
+use crate::glyphs;
+use crate::list::visible_range;
+use crate::model::Model;
+use crate::numbers::{format_offset, format_round_span, format_span, plural};
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::theme::ColorRole;
+use kafkarium_observer::view::{ClusterView, LeaderTerm, MetadataLine, QuorumMessage, QuorumView, VoteRecord};
 use ratatui::layout::Rect;
 
 /// The longest time that the list of controllers shows, in milliseconds.

@@ -1,6 +1,6 @@
 //! The Quorum screen: voters and observers, the leader, each voter's metadata log, and elections.
 
-pub(in crate::tui) mod headline;
+pub(crate) mod headline;
 mod help;
 mod keys;
 mod lanes;
@@ -12,8 +12,8 @@ mod view;
 pub use state::QuorumScreen;
 
 use super::{ScreenSpec, defaults};
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

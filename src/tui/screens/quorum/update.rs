@@ -3,13 +3,13 @@
 //! Invariants: the selected voter is the selected broker of every screen. A change is a line of the command language.
 
 use super::view;
-use crate::common::picture::view::{BrokerId, BrokerState, QuorumRole};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen};
-use crate::tui::update::{changes, dismiss};
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::screens::{Click, Screen};
+use crate::update::{changes, dismiss};
+use kafkarium_observer::view::{BrokerId, BrokerState, QuorumRole};
 
 /// Opens the screen. Keys must not act on a broker without a card, so a voter is selected instead.
 pub(super) fn open(model: &mut Model) -> Vec<Cmd> {

@@ -14,18 +14,18 @@
 //! Not here: the logs and lists (`lanes`, `lists`).
 
 use super::{keys, lanes, lists};
-use crate::common::picture::view::{
+use crate::draw::draw_confirm_hint;
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, HeightClass};
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_offset, format_span};
+use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::theme::{Background, ColorRole};
+use crate::widgets::hints::HintRow;
+use kafkarium_observer::view::{
     Ballot, BrokerId, ClockMode, ClusterView, QuorumReach, QuorumReplica, QuorumState, QuorumView, VoteState,
 };
-use crate::tui::draw::draw_confirm_hint;
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, HeightClass};
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_offset, format_span};
-use crate::tui::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::hints::HintRow;
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
 

@@ -9,12 +9,12 @@ mod view;
 pub use state::{MAX_RECORDS, RecordsScreen};
 pub use view::form_area;
 
-pub(in crate::tui) use update::{on_view, open, refresh_value};
+pub(crate) use update::{on_view, open, refresh_value};
 pub(super) use view::{format_timestamp, to_single_line};
 
 use super::{ScreenSpec, defaults, topics};
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::TimelineShare;
+use crate::keymap::KeyTable;
+use crate::layout::TimelineShare;
 
 /// The parts of a screen; it has no tab of its own.
 pub const PARTS: ScreenSpec = ScreenSpec {

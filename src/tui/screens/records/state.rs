@@ -5,14 +5,14 @@
 //!
 //! Not here: keys (`update`), drawing (`view`), and reading, which the cluster does.
 
-use crate::common::language::DisplayRecord;
-use crate::common::language::record_filter as query;
-use crate::common::language::record_filter::RecordFilter;
-use crate::common::language::values::parse_duration;
-use crate::common::picture::view::{ClusterView, PartitionName, ReadRequest, TailBatch, TailStart};
-use crate::tui::list::ListState;
-use crate::tui::numbers::{format_clock, format_offset, format_span};
-use crate::tui::widgets::json::JsonLine;
+use crate::list::ListState;
+use crate::numbers::{format_clock, format_offset, format_span};
+use crate::widgets::json::JsonLine;
+use kafkarium_command::DisplayRecord;
+use kafkarium_command::record_filter as query;
+use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_command::values::parse_duration;
+use kafkarium_observer::view::{ClusterView, PartitionName, ReadRequest, TailBatch, TailStart};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tui_input::Input;

@@ -5,22 +5,22 @@
 
 use super::state::{QueryField, QueryPrompt, RecordsScreen};
 use super::view::{self, max_scroll, row_at, rows_in_view};
-use crate::client::dead_letter::{DeadLetterOrigin, is_error_header};
-use crate::common::language::DisplayRecord;
-use crate::tui::headline::HeadlineLevel;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::{self, Overlay, form};
-use crate::tui::screens::{Click, Screen, query};
-use crate::tui::update::{dismiss, show_toast, time};
+use crate::headline::HeadlineLevel;
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::{self, Overlay, form};
+use crate::screens::{Click, Screen, query};
+use crate::update::{dismiss, show_toast, time};
 use crossterm::event::{KeyCode, KeyEvent};
+use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
+use kafkarium_command::DisplayRecord;
 use std::sync::Arc;
 use tui_input::Input;
 
 /// Opens a topic's records.
-pub(in crate::tui) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
+pub(crate) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
     let messages = RecordsScreen { last_view_ms: model.view.at_ms, ..RecordsScreen::new(topic) };
     let read = Cmd::Read(messages.request.clone());
     model.messages = Some(messages);
@@ -216,7 +216,7 @@ pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> O
 }
 
 /// Breaks the shown value into lines again, if it or its width changed.
-pub(in crate::tui) fn refresh_value(model: &mut Model) {
+pub(crate) fn refresh_value(model: &mut Model) {
     let frame = model.frame().filter(|_| model.screen == Screen::Topics);
     if let (Some(frame), Some(messages)) = (frame, &mut model.messages) {
         view::refresh_value(messages, frame);
@@ -224,7 +224,7 @@ pub(in crate::tui) fn refresh_value(model: &mut Model) {
 }
 
 /// A new view. If time went back, the records are no longer valid and are read again.
-pub(in crate::tui) fn on_view(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let at_ms = model.view.at_ms;
     let Some(messages) = &mut model.messages else { return Vec::new() };
     messages.until_ms = model.past.map(|_| model.view.wall_ms);

@@ -13,19 +13,19 @@
 
 use super::keys;
 use super::state::{FormattedValue, QueryField, RecordsScreen};
-use crate::common::language::DisplayRecord;
-use crate::common::picture::view::{ClusterView, PartitionView, ReplicaRole};
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, WidthClass};
-use crate::tui::list::{index_at_row, visible_range};
-use crate::tui::model::Model;
-use crate::tui::numbers::{format_clock, format_count, format_offset, format_span, format_time};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::json;
-use crate::tui::widgets::panel::{draw_panel, has_borders};
-use crate::tui::{glyphs, overlays};
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, WidthClass};
+use crate::list::{index_at_row, visible_range};
+use crate::model::Model;
+use crate::numbers::{format_clock, format_count, format_offset, format_span, format_time};
+use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::theme::{Background, ColorRole};
+use crate::widgets::hints::HintRow;
+use crate::widgets::json;
+use crate::widgets::panel::{draw_panel, has_borders};
+use crate::{glyphs, overlays};
+use kafkarium_command::DisplayRecord;
+use kafkarium_observer::view::{ClusterView, PartitionView, ReplicaRole};
 use ratatui::layout::Rect;
 
 /// A record whose value is null.
@@ -265,7 +265,7 @@ fn draw_list(pen: &mut Pen<'_>, messages: &RecordsScreen, view: &ClusterView, ar
 }
 
 /// A record's time in the format of the header: in a simulated cluster the time since its start.
-pub(in crate::tui::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64) -> String {
+pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64) -> String {
     let since = timestamp_ms
         .saturating_sub(view.wall_ms)
         .checked_add_unsigned(view.at_ms)
@@ -277,7 +277,7 @@ pub(in crate::tui::screens) fn format_timestamp(view: &ClusterView, timestamp_ms
 }
 
 /// Text on one line: control characters would move the terminal's cursor.
-pub(in crate::tui::screens) fn to_single_line(text: &str) -> String {
+pub(in crate::screens) fn to_single_line(text: &str) -> String {
     text.chars().take(400).map(|character| if character.is_control() { ' ' } else { character }).collect()
 }
 

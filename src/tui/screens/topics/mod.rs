@@ -9,9 +9,9 @@ mod view;
 pub use state::TopicsScreen;
 
 use super::{Screen, ScreenSpec, defaults};
-use crate::common::picture::view::TopicsRequest;
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
+use kafkarium_observer::view::TopicsRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

@@ -1,7 +1,7 @@
 //! The state of the Topics screen.
 
-use crate::common::picture::view::{TopicDetail, TopicSort};
-use crate::tui::list::ListState;
+use crate::list::ListState;
+use kafkarium_observer::view::{TopicDetail, TopicSort};
 use std::sync::Arc;
 
 /// The state of the Topics screen: the selected topic and setting, the order, and the focused pane.

@@ -4,14 +4,14 @@
 //! runs.
 
 use super::view::{row_at, rows_in_view};
-use crate::common::picture::view::{PartitionName, SettingSource, TopicDetail, TopicSort, TopicsView};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::ListMove;
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::overlays::{Overlay, form};
-use crate::tui::screens::{Click, Screen, cluster, query, records};
-use crate::tui::update::{changes, dismiss, open_topic_form, reject_if_read_only};
+use crate::layout::FrameLayout;
+use crate::list::ListMove;
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::overlays::{Overlay, form};
+use crate::screens::{Click, Screen, cluster, query, records};
+use crate::update::{changes, dismiss, open_topic_form, reject_if_read_only};
+use kafkarium_observer::view::{PartitionName, SettingSource, TopicDetail, TopicSort, TopicsView};
 use std::sync::Arc;
 
 /// A key of movement, in the topics or the settings of one.

@@ -13,21 +13,21 @@
 //! Not here: keys (`update`) and the form for changes (`overlays::form`).
 
 use super::keys;
-use crate::common::picture::view::{
+use crate::glyphs;
+use crate::keymap::KeyTable;
+use crate::layout::FrameLayout;
+use crate::list::{VisibleRange, index_at_row, visible_range};
+use crate::model::Model;
+use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_span, format_offset, plural};
+use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
+use crate::screens::FilterPrompt;
+use crate::theme::{Background, ColorRole};
+use crate::widgets::hints::HintRow;
+use crate::widgets::panel::{draw_panel, has_borders};
+use crate::widgets::sparkline;
+use kafkarium_observer::view::{
     ClusterView, PartitionSeverity, SettingSource, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView,
 };
-use crate::tui::glyphs;
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::{VisibleRange, index_at_row, visible_range};
-use crate::tui::model::Model;
-use crate::tui::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_span, format_offset, plural};
-use crate::tui::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::hints::HintRow;
-use crate::tui::widgets::panel::{draw_panel, has_borders};
-use crate::tui::widgets::sparkline;
 use ratatui::layout::Rect;
 
 /// The content of a column.
@@ -130,7 +130,7 @@ fn summary_pieces(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bo
     let theme = pen.theme;
     let (own, internal) = (topics.own, topics.internal);
     let is_shown = model.topics.internal;
-    let of = |number: fn(&crate::common::picture::view::TopicSums) -> u64| {
+    let of = |number: fn(&kafkarium_observer::view::TopicSums) -> u64| {
         number(&own) + if is_shown { number(&internal) } else { 0 }
     };
     let mut text = plural(of(|sums| u64::from(sums.topics)), "topic");

@@ -5,11 +5,11 @@
 //! Not here: decoding (the host does it, for one message).
 
 use super::view::selected_message;
-use crate::common::picture::view::{WireDetail, WireField, WireMessage, WireState, WireView};
-use crate::tui::model::Model;
-use crate::tui::numbers::format_count;
-use crate::tui::pen::{Pen, truncate_middle, width, wrap};
-use crate::tui::theme::{Background, ColorRole};
+use crate::model::Model;
+use crate::numbers::format_count;
+use crate::pen::{Pen, truncate_middle, width, wrap};
+use crate::theme::{Background, ColorRole};
+use kafkarium_observer::view::{WireDetail, WireField, WireMessage, WireState, WireView};
 use ratatui::layout::Rect;
 use std::ops::Range;
 

@@ -3,12 +3,12 @@
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
 use super::view::in_flight;
-use crate::common::picture::view::{ClockMode, ClusterView, WireState, WireView};
-use crate::tui::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
-use crate::tui::numbers::{format_span, plural};
+use crate::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
+use crate::numbers::{format_span, plural};
+use kafkarium_observer::view::{ClockMode, ClusterView, WireState, WireView};
 
 /// Time is paused, and the user steps through messages.
-pub(in crate::tui) fn paused(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn paused(view: &ClusterView) -> Option<Headline> {
     let wire = view.wire.as_ref().filter(|_| view.host.can.step)?;
     if matches!(view.clock, ClockMode::Live { .. }) {
         return None;
@@ -63,7 +63,7 @@ pub(in crate::tui) fn paused(view: &ClusterView) -> Option<Headline> {
 }
 
 /// Time runs, and nothing is wrong.
-pub(in crate::tui) fn healthy(view: &ClusterView) -> Option<Headline> {
+pub(crate) fn healthy(view: &ClusterView) -> Option<Headline> {
     let wire = view.wire.as_ref().filter(|_| view.faults.is_empty())?;
     let (first, last) = (wire.messages.first()?, wire.messages.last()?);
     let many = plural(wire.messages.len() as u64, "message");

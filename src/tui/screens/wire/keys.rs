@@ -2,9 +2,9 @@
 
 use super::update;
 use super::view::selected_message;
-use crate::tui::keymap::{CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, hint_only, key};
-use crate::tui::model::Model;
-use crate::tui::widgets::hints::space_hint;
+use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, hint_only, key};
+use crate::model::Model;
+use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -1,7 +1,7 @@
 //! The Wire screen: a sequence diagram of the messages between clients, brokers and controllers, and the content of the selected one.
 
 mod detail;
-pub(in crate::tui) mod headline;
+pub(crate) mod headline;
 mod help;
 mod keys;
 mod sequence_diagram;
@@ -12,9 +12,9 @@ mod view;
 pub use state::WireScreen;
 
 use super::{Screen, ScreenSpec, defaults};
-use crate::common::picture::view::WireRequest;
-use crate::tui::keymap::{KeyTable, key};
-use crate::tui::layout::TimelineShare;
+use crate::keymap::{KeyTable, key};
+use crate::layout::TimelineShare;
+use kafkarium_observer::view::WireRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {

@@ -7,16 +7,16 @@
 //! Not here: the list of messages (the host), and the details of one (`detail`).
 
 use super::view::selected_message;
-use crate::common::picture::messages::CAPACITY;
-use crate::common::picture::view::{
+use crate::glyphs;
+use crate::model::Model;
+use crate::numbers::format_span;
+use crate::pen::{Pen, truncate_middle, width};
+use crate::theme::{Background, ColorRole};
+use crate::widgets::mark;
+use kafkarium_observer::messages::CAPACITY;
+use kafkarium_observer::view::{
     BrokerId, ClusterView, QuorumRole, TimelineEvent, WireEnd, WireMessage, WireState, WireView, short_client,
 };
-use crate::tui::glyphs;
-use crate::tui::model::Model;
-use crate::tui::numbers::format_span;
-use crate::tui::pen::{Pen, truncate_middle, width};
-use crate::tui::theme::{Background, ColorRole};
-use crate::tui::widgets::mark;
 use ratatui::layout::Rect;
 
 /// Cells for the time of a row.

@@ -1,6 +1,6 @@
 //! The state of the Wire screen.
 
-use crate::tui::list::ListState;
+use crate::list::ListState;
 
 /// The state of the Wire screen: the selected message and field, and the filter.
 #[derive(Debug, Clone, Default)]

@@ -4,14 +4,14 @@
 //! command language, shown before it runs.
 
 use super::view::{Hit, hit_test, rows_in_view, selected_message};
-use crate::common::language::Command;
-use crate::common::picture::view::{WireEnd, WireMessage, WireView};
-use crate::tui::layout::FrameLayout;
-use crate::tui::list::{ListMove, ListState};
-use crate::tui::model::Model;
-use crate::tui::msg::Cmd;
-use crate::tui::screens::{Click, Screen};
-use crate::tui::update::{changes, dismiss, time};
+use crate::layout::FrameLayout;
+use crate::list::{ListMove, ListState};
+use crate::model::Model;
+use crate::msg::Cmd;
+use crate::screens::{Click, Screen};
+use crate::update::{changes, dismiss, time};
+use kafkarium_command::Command;
+use kafkarium_observer::view::{WireEnd, WireMessage, WireView};
 use std::sync::Arc;
 
 /// How much later a delayed message arrives.

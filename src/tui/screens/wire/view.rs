@@ -12,15 +12,15 @@
 //! Not here: the ladder (`sequence_diagram`), the details (`detail`), and the list of messages (the host).
 
 use super::{detail, keys, sequence_diagram};
-use crate::common::picture::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
-use crate::tui::keymap::KeyTable;
-use crate::tui::layout::{FrameLayout, HeightClass, WidthClass};
-use crate::tui::model::Model;
-use crate::tui::numbers::{format_count, format_span};
-use crate::tui::pen::{Pen, styled, truncate_middle};
-use crate::tui::screens::FilterPrompt;
-use crate::tui::theme::ColorRole;
-use crate::tui::widgets::hints::HintRow;
+use crate::keymap::KeyTable;
+use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::model::Model;
+use crate::numbers::{format_count, format_span};
+use crate::pen::{Pen, styled, truncate_middle};
+use crate::screens::FilterPrompt;
+use crate::theme::ColorRole;
+use crate::widgets::hints::HintRow;
+use kafkarium_observer::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the panel for messages in flight, with its border.

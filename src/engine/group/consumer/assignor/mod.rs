@@ -6,8 +6,8 @@
 //!
 //! They ignore racks.
 
-use crate::engine::group::consumer::record::Partitions;
-use crate::protocol::ids::TopicId;
+use crate::group::consumer::record::Partitions;
+use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

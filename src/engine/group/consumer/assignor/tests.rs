@@ -1,7 +1,7 @@
 //! Tests assignments of small groups by hand, and the invariants on random ones.
 
 use super::*;
-use crate::engine::prng::Prng;
+use crate::prng::Prng;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 

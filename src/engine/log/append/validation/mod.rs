@@ -7,11 +7,11 @@
 //! `docs/compatibility.md` has each check with its error code, and the differences from Kafka.
 
 use super::{AppendError, RecordError};
-use crate::engine::config::{TimestampType, TopicConfig};
-use crate::engine::time::WallTime;
-use crate::protocol::batch::{Batch, BatchHeader};
-use crate::protocol::error::ErrorCode;
-use crate::protocol::records::{self, Compression, RecordSummary};
+use crate::config::{TimestampType, TopicConfig};
+use crate::time::WallTime;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::records::{self, Compression, RecordSummary};
 use std::ops::ControlFlow;
 
 /// The maximum number of records with their own error, because a small request can have millions.

@@ -1,11 +1,11 @@
 //! Tests which batches of clients are accepted or corrected, and that no unreadable one is accepted.
 
 use super::*;
-use crate::engine::log::testing::{NOW_MS, TestLog, batch_at_times, plain_batch};
-use crate::engine::testing::proptest_cases;
-use crate::protocol::records::{BatchBuilder, decode};
+use crate::log::testing::{NOW_MS, TestLog, batch_at_times, plain_batch};
+use crate::testing::proptest_cases;
 use bytes::Bytes;
 use kafka_protocol::records::{Compression as Codec, RecordBatchDecoder};
+use kafkarium_protocol::records::{BatchBuilder, decode};
 use proptest::prelude::*;
 
 /// A batch with a header that no builder creates, and a valid CRC.

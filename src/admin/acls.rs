@@ -1,0 +1,395 @@
+//! The ACLs of any cluster: lists, explains, adds and removes them.
+//!
+//! A cluster does not report whether another user may do something. So `explain` decides it here, from the cluster's
+//! ACLs and settings, with the function that the brokers use (`engine::access::acl`).
+//!
+//! Invariant: settings that the cluster does not report are named in the answer, and never count as a denial.
+//!
+//! Not here: the rules of access.
+
+use super::{AdminError, Transport, format_table, send_request, text, with_retries};
+use kafka_protocol::messages::create_acls_request::AclCreation;
+use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{
+    CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse, DescribeConfigsRequest,
+};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_command::access::{AclChange, AclFilter, AclJson, AclOperations, AclResource, resource_type_name};
+use kafkarium_command::values::pluralize;
+use kafkarium_command::{AclCommand, Reply};
+use kafkarium_engine::access::acl::{
+    AccessConfig, AccessDecision, Acl, AclSubject, Acls, Operation, PatternType, Permission, ResourceType, WILDCARD,
+};
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// Kafka's message if the cluster has no authorizer.
+const NO_AUTHORIZER: &str = "No Authorizer is configured: every client may do everything";
+/// In filters: any value, and every ACL that applies to a name.
+const ANY: i8 = 1;
+const MATCH: i8 = 2;
+/// The settings that decide besides the ACLs.
+const SUPER_USERS: &str = "super.users";
+const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+/// An address that no ACL names.
+const UNKNOWN_HOST: &str = "";
+
+/// Runs a command about ACLs.
+pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
+    let outcome = with_retries(transport, |transport| match command {
+        AclCommand::List { resource, principal, operation } => {
+            list(resource, principal.as_deref(), *operation, transport)
+        }
+        AclCommand::Explain { principal, operation, resource, host } => {
+            let query = AccessQuery { principal, operation: *operation, resource: resource, host: host.as_deref() };
+            explain(query, transport)
+        }
+        AclCommand::Add(change) => add(change, transport),
+        AclCommand::Remove(change) => remove(change, transport),
+    });
+    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+}
+
+fn check_acl_error(code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::SecurityDisabled => Err(AdminError::new(NO_AUTHORIZER)),
+        _ => super::check_error("ACLs", code, message),
+    }
+}
+
+/// The ACLs, and the number of others with values that are newer than this program.
+#[derive(Default)]
+struct AclListing {
+    acls: Vec<Acl>,
+    unknown: usize,
+}
+
+impl AclListing {
+    fn from_response(response: &DescribeAclsResponse) -> AclListing {
+        let mut found = AclListing::default();
+        for resource in &response.resources {
+            for acl in &resource.acls {
+                let known = || {
+                    Some(Acl {
+                        resource: ResourceType::from_code(resource.resource_type)?,
+                        name: resource.resource_name.to_string(),
+                        pattern: PatternType::from_code(resource.pattern_type)?,
+                        principal: acl.principal.to_string(),
+                        host: acl.host.to_string(),
+                        operation: Operation::from_code(acl.operation)?,
+                        permission: Permission::from_code(acl.permission_type)?,
+                    })
+                };
+                match known() {
+                    Some(acl) => found.acls.push(acl),
+                    None => found.unknown += 1,
+                }
+            }
+        }
+        found.acls.sort();
+        found
+    }
+
+    /// A line about the ACLs that cannot be shown.
+    fn unknown_acls_note(&self) -> Option<String> {
+        let which = pluralize(self.unknown, "ACL");
+        (self.unknown > 0)
+            .then(|| format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them"))
+    }
+}
+
+/// The request for the ACLs that apply to a resource, or for all.
+pub fn describe_request(on: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
+    DescribeAclsRequest::default()
+        .with_resource_type_filter(on.kind.map_or(ANY, ResourceType::code))
+        .with_resource_name_filter(on.name.as_deref().map(text))
+        .with_pattern_type_filter(if on.name.is_some() { MATCH } else { ANY })
+        .with_principal_filter(principal.map(text))
+        .with_host_filter(None)
+        .with_operation(ANY)
+        .with_permission_type(ANY)
+}
+
+/// The ACLs that apply to a resource, or all.
+fn describe_acls(
+    on: &AclFilter,
+    principal: Option<&str>,
+    transport: &mut dyn Transport,
+) -> Result<AclListing, AdminError> {
+    let response = send_request!(transport, RequestTarget::Any, DescribeAcls, describe_request(on, principal))?;
+    check_acl_error(response.error_code, response.error_message.as_ref())?;
+    Ok(AclListing::from_response(&response))
+}
+
+fn list(
+    on: &AclFilter,
+    principal: Option<&str>,
+    operation: Option<Operation>,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let mut found = describe_acls(on, principal, transport)?;
+    found.acls.retain(|acl| operation.is_none_or(|operation| acl.operation == operation));
+    let row = |acl: &Acl| {
+        let pattern = if acl.pattern == PatternType::Prefixed { "prefixed" } else { "literal" };
+        let on = [resource_type_name(acl.resource), acl.name.as_str(), pattern, acl.host.as_str()];
+        let grant = [acl.principal.as_str(), acl.permission.name(), acl.operation.name()];
+        grant.into_iter().chain(on).map(str::to_owned).collect()
+    };
+    const HEADS: [&str; 7] = ["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST"];
+    let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
+    let mut output = if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
+    found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
+    Ok(Reply::with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
+}
+
+/// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
+#[derive(Debug, Default)]
+struct AuthorizerConfig {
+    settings: AccessConfig,
+    /// What the cluster does not report, a sentence each.
+    unknown: Vec<String>,
+}
+
+impl AuthorizerConfig {
+    /// Reads the settings of one broker: all brokers need the same.
+    fn fetch_or_default(transport: &mut dyn Transport) -> AuthorizerConfig {
+        let error = match AuthorizerConfig::fetch(transport) {
+            Ok(standing) => return standing,
+            Err(error) => error,
+        };
+        let reason = match error.authorization_error {
+            Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
+            None => format!("now: {}", error.reason),
+        };
+        AuthorizerConfig {
+            unknown: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {reason}")],
+            ..AuthorizerConfig::default()
+        }
+    }
+
+    fn fetch(transport: &mut dyn Transport) -> Result<AuthorizerConfig, AdminError> {
+        let brokers = match transport.send(RequestTarget::Any, MetadataCache::request(Some(&[]), false)) {
+            Ok(Response::Metadata(response)) => response.brokers,
+            Ok(_) => Vec::new(),
+            Err(reason) => return Err(AdminError::no_response(reason)),
+        };
+        let broker = brokers.first().ok_or_else(|| AdminError::new("the cluster names no broker"))?.node_id;
+        let resource = DescribeConfigsResource::default()
+            .with_resource_type(super::configs::BROKER)
+            .with_resource_name(text(&broker.0.to_string()))
+            .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(text).to_vec()));
+        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+        let response = send_request!(transport, RequestTarget::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
+        let mut standing = AuthorizerConfig::default();
+        for result in &response.results {
+            super::check_error("the settings of brokers", result.error_code, result.error_message.as_ref())?;
+            for config in &result.configs {
+                standing.apply_config(config.name.as_str(), config.value.as_ref().map(|value| value.as_str()));
+            }
+        }
+        Ok(standing)
+    }
+
+    /// Reads a setting. Kafka's brokers hide the values of authorizers' settings.
+    fn apply_config(&mut self, name: &str, value: Option<&str>) {
+        match (name, value) {
+            (SUPER_USERS, Some(value)) => match AccessConfig::parse_super_users(value) {
+                Ok(users) => self.settings.super_users = users,
+                Err(reason) => self.unknown.push(format!("{SUPER_USERS} cannot be read: {reason}")),
+            },
+            (SUPER_USERS, None) => {
+                let text = "The cluster does not report super.users. These users may do everything";
+                self.unknown.push(text.to_owned());
+            }
+            (ALLOW_EVERYONE, Some(value)) => {
+                self.settings.allow_everyone_if_no_acl_found = value.eq_ignore_ascii_case("true");
+            }
+            (ALLOW_EVERYONE, None) => {
+                let text = "The cluster does not report allow.everyone.if.no.acl.found: if it is true, a resource without any ACL is open to everyone";
+                self.unknown.push(text.to_owned());
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Why it is allowed or denied, without a full stop.
+fn reason(decision: AccessDecision<'_>, on: &AclResource) -> String {
+    match decision {
+        AccessDecision::SuperUser => "super.users names this user".to_owned(),
+        AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => acl.to_string(),
+        AccessDecision::NoMatchingAllow => format!("there are ACLs for {on}, and none allows it"),
+        AccessDecision::NoAclFound { allows: true } => format!("no ACL is about {on}, and {ALLOW_EVERYONE} is true"),
+        AccessDecision::NoAclFound { allows: false } => format!("no ACL is about {on}"),
+    }
+}
+
+/// The arguments of `acl explain`: a principal, an operation and a resource.
+#[derive(Clone, Copy)]
+struct AccessQuery<'a> {
+    principal: &'a str,
+    operation: Operation,
+    resource: &'a AclResource,
+    /// `None`: any address that no ACL names.
+    host: Option<&'a str>,
+}
+
+fn may_or_may_not(decision: AccessDecision<'_>) -> &'static str {
+    if decision.is_allowed() { "may" } else { "may not" }
+}
+
+fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let AccessQuery { principal, operation, resource, host } = query;
+    let filter = AclFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
+    let found = describe_acls(&filter, None, transport)?;
+    let AuthorizerConfig { settings, mut unknown } = AuthorizerConfig::fetch_or_default(transport);
+    unknown.extend(found.unknown_acls_note());
+    let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
+    let hosts: BTreeSet<String> = hosts.collect();
+    let acls: Acls = found.acls.into_iter().collect();
+    let decide =
+        |host| acls.authorize(&settings, AclSubject { principal, host }, operation, (resource.kind, &resource.name));
+    let decision = decide(host.unwrap_or(UNKNOWN_HOST));
+    // Without an address, each address in the ACLs gets its own result.
+    let others = hosts.iter().map(|host| (host, decide(host)));
+    let others: Vec<_> = others.filter(|(_, other)| other.is_allowed() != decision.is_allowed()).collect();
+    let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
+    let mut lines = vec![format!(
+        "{principal} {} {operation} on {resource}{from}: {}.",
+        may_or_may_not(decision),
+        reason(decision, resource)
+    )];
+    let other = |(host, other): &(&String, AccessDecision<'_>)| {
+        format!("From {host} it {}: {}.", may_or_may_not(*other), reason(*other, resource))
+    };
+    lines.extend(others.iter().map(other));
+    lines.extend(unknown.iter().map(|unknown| format!("{unknown}.")));
+    if !decision.is_allowed() && !matches!(decision, AccessDecision::Denied(_)) {
+        let change = AclChange {
+            principal: principal.to_owned(),
+            operations: AclOperations(vec![operation]),
+            resource: resource.clone(),
+            prefixed: false,
+            host: host.unwrap_or(WILDCARD).to_owned(),
+            deny: false,
+        };
+        lines.extend(
+            kafka_acls_command(&change, "add", transport).map(|line| format!("An administrator allows it:\n  {line}")),
+        );
+    }
+    let other = |(host, other): &(&String, AccessDecision<'_>)| json!({ "host": host, "allowed": other.is_allowed(), "reason": reason(*other, resource) });
+    let mut data = decision_json(query, decision);
+    data["other_hosts"] = others.iter().map(other).collect();
+    data["not_known"] = json!(unknown);
+    Ok(Reply::with_data(lines.join("\n"), data))
+}
+
+/// The result as JSON.
+fn decision_json(query: AccessQuery<'_>, decision: AccessDecision<'_>) -> Value {
+    let AccessQuery { principal, operation, resource, host } = query;
+    let (acl, by) = match decision {
+        AccessDecision::Allowed(acl) | AccessDecision::Denied(acl) => (json!(AclJson::from(acl)), "acl"),
+        AccessDecision::SuperUser => (Value::Null, SUPER_USERS),
+        AccessDecision::NoAclFound { .. } => (Value::Null, ALLOW_EVERYONE),
+        AccessDecision::NoMatchingAllow => (Value::Null, "no acl"),
+    };
+    json!({
+        "allowed": decision.is_allowed(),
+        "principal": principal,
+        "operation": operation.name(),
+        "resource_type": resource.kind.name(),
+        "resource_name": resource.name,
+        "host": host,
+        "decided_by": by,
+        "acl": acl,
+        "reason": reason(decision, resource),
+    })
+}
+
+/// The equivalent command of Kafka's own tool; `None`: it cannot reach the cluster.
+fn kafka_acls_command(change: &AclChange, verb: &str, transport: &dyn Transport) -> Option<String> {
+    let server = transport.kafka_tool_options()?;
+    Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.kafka_acls_options(verb)))
+}
+
+/// The ACLs of a change that exist, and those that do not.
+fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
+    let filter = AclFilter { kind: Some(change.resource.kind), name: None };
+    let known = describe_acls(&filter, Some(&change.principal), transport)?.acls;
+    Ok(change.acls().into_iter().partition(|acl| known.contains(acl)))
+}
+
+/// What `acl remove` would remove, a line for each ACL; empty: nothing.
+///
+/// # Errors
+/// Why this is not known.
+pub fn preview_removal(change: &AclChange, transport: &mut dyn Transport) -> Result<String, String> {
+    let compared = with_retries(transport, |transport| split_by_existence(change, transport));
+    compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
+}
+
+fn format_acls(acls: &[Acl]) -> String {
+    acls.iter().map(|acl| format!("  {acl}")).collect::<Vec<_>>().join("\n")
+}
+
+/// The changed ACLs, with the equivalent command of Kafka's own tool.
+fn change_reply(what: &str, acls: &[Acl], same_as: Option<String>) -> Reply {
+    let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
+    let line = same_as.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
+    let key = what.to_lowercase();
+    Reply::with_data(format!("{what}:\n{}{line}", format_acls(acls)), json!({ key: data, "same_as": same_as }))
+}
+
+/// An ACL as a request to create it contains it.
+pub fn to_acl_creation(acl: &Acl) -> AclCreation {
+    AclCreation::default()
+        .with_resource_type(acl.resource.code())
+        .with_resource_name(text(&acl.name))
+        .with_resource_pattern_type(acl.pattern.code())
+        .with_principal(text(&acl.principal))
+        .with_host(text(&acl.host))
+        .with_operation(acl.operation.code())
+        .with_permission_type(acl.permission.code())
+}
+
+fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let acls = change.acls();
+    let request = CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
+    let response = send_request!(transport, RequestTarget::Any, CreateAcls, request)?;
+    for result in &response.results {
+        check_acl_error(result.error_code, result.error_message.as_ref())?;
+    }
+    Ok(change_reply("Added", &acls, kafka_acls_command(change, "add", transport)))
+}
+
+fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let (existing, missing) = split_by_existence(change, transport)?;
+    if existing.is_empty() {
+        return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
+    }
+    let filter = |acl: &Acl| {
+        DeleteAclsFilter::default()
+            .with_resource_type_filter(acl.resource.code())
+            .with_resource_name_filter(Some(text(&acl.name)))
+            .with_pattern_type_filter(acl.pattern.code())
+            .with_principal_filter(Some(text(&acl.principal)))
+            .with_host_filter(Some(text(&acl.host)))
+            .with_operation(acl.operation.code())
+            .with_permission_type(acl.permission.code())
+    };
+    let request = DeleteAclsRequest::default().with_filters(existing.iter().map(filter).collect());
+    let response = send_request!(transport, RequestTarget::Any, DeleteAcls, request)?;
+    for result in &response.filter_results {
+        check_acl_error(result.error_code, result.error_message.as_ref())?;
+        for acl in &result.matching_acls {
+            check_acl_error(acl.error_code, acl.error_message.as_ref())?;
+        }
+    }
+    Ok(change_reply("Removed", &existing, kafka_acls_command(change, "remove", transport)))
+}

@@ -1,0 +1,104 @@
+//! `sasl.jaas.config`: the login of a Java client in one line, `MODULE required NAME="VALUE" …;`.
+//!
+//! Values can be in single or double quotes, where a backslash escapes, as in Kafka's `JaasConfig`. A missing semicolon
+//! is accepted, unlike in Kafka.
+
+use kafkarium_client::secret::Secret;
+use std::collections::BTreeMap;
+
+/// A login.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct JaasConfig {
+    /// The class of the login's module.
+    pub module: String,
+    pub options: BTreeMap<String, Secret>,
+}
+
+/// Reads a login.
+///
+/// # Errors
+/// What is missing, without values.
+pub fn parse(text: &str) -> Result<JaasConfig, String> {
+    let mut tokens = Tokenizer { rest: text.trim() };
+    let module = tokens.next()?.filter(|word| !word.is_empty()).ok_or("it names no login module")?;
+    let flag = tokens.next()?.unwrap_or_default();
+    if !["required", "requisite", "sufficient", "optional"].iter().any(|known| flag.eq_ignore_ascii_case(known)) {
+        return Err("after the login module there is no `required`".to_owned());
+    }
+    let mut options = BTreeMap::new();
+    while let Some(name) = tokens.next()? {
+        tokens.rest = tokens.rest.trim_start();
+        let after =
+            tokens.rest.strip_prefix('=').ok_or_else(|| format!("option {} has no value", options.len() + 1))?;
+        tokens.rest = after;
+        let value = tokens.next()?.ok_or_else(|| format!("the option {name} has no value"))?;
+        options.insert(name, Secret::from(value));
+    }
+    Ok(JaasConfig { module, options })
+}
+
+struct Tokenizer<'a> {
+    rest: &'a str,
+}
+
+impl Tokenizer<'_> {
+    /// The next word, quoted or not; `None` at the end.
+    fn next(&mut self) -> Result<Option<String>, String> {
+        self.rest = self.rest.trim_start();
+        let Some(first) = self.rest.chars().next().filter(|first| *first != ';') else { return Ok(None) };
+        if first != '"' && first != '\'' {
+            let end = self.rest.find(|sign: char| sign.is_whitespace() || matches!(sign, '=' | ';'));
+            let (word, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
+            self.rest = rest;
+            return Ok(Some(word.to_owned()));
+        }
+        let mut word = String::new();
+        let mut signs = self.rest[1..].char_indices();
+        while let Some((at, sign)) = signs.next() {
+            match sign {
+                '\\' => match signs.next() {
+                    Some((_, 'n')) => word.push('\n'),
+                    Some((_, 't')) => word.push('\t'),
+                    Some((_, 'r')) => word.push('\r'),
+                    Some((_, other)) => word.push(other),
+                    None => break,
+                },
+                sign if sign == first => {
+                    self.rest = &self.rest[at + 2..];
+                    return Ok(Some(word));
+                }
+                sign => word.push(sign),
+            }
+        }
+        Err("a quote has no end".to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_login_is_read_with_whatever_its_password_holds() {
+        let text = "org.apache.kafka.common.security.scram.ScramLoginModule required\n  username=\"ada\" \
+                    password=\"a\\\"b;c=d\\\\\" tokenauth=true;";
+        let jaas = parse(text).expect("a login");
+        assert_eq!(jaas.module, "org.apache.kafka.common.security.scram.ScramLoginModule");
+        let option = |name: &str| jaas.options[name].reveal().to_owned();
+        assert_eq!((option("username"), option("password")), ("ada".to_owned(), "a\"b;c=d\\".to_owned()));
+        assert_eq!(option("tokenauth"), "true");
+        assert_eq!(
+            parse("M required username='a b' password=''").expect("a login").options["username"].reveal(),
+            "a b"
+        );
+    }
+
+    #[test]
+    fn errors_contain_no_secret() {
+        for text in ["", "M password=hunter2;", "M required password=\"hunter2", "M required hunter2;"] {
+            let reason = parse(text).expect_err(text);
+            assert!(!reason.contains("hunter2"), "{reason}");
+        }
+        assert!(!format!("{:?}", parse("M required password=hunter2;")).contains("hunter2"));
+    }
+}

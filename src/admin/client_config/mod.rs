@@ -1,0 +1,458 @@
+//! Connection settings from a file: a configuration of Kafka's clients, or an entry of `clusters.toml` with the same names.
+//!
+//! Invariants: an unknown setting about security is an error, because the connection could be less secure without it. Any other unknown setting is a
+//! warning with its line. Error messages never contain a value that may be secret.
+//!
+//! Not here: connections (`net`).
+
+pub mod clusters;
+mod encryption;
+mod jaas;
+mod keys;
+pub mod keystores;
+mod login;
+pub mod pkcs12;
+mod properties;
+mod providers;
+mod unsecured;
+
+use crate::net::address::{self, Address};
+use crate::net::config::{ConnectionConfig, RegistryConfig};
+use crate::net::tls::{CertVerification, ClientIdentity, TlsClient, TlsOptions};
+use kafkarium_client::secret::Secret;
+use keys::KeySupport;
+use rustls::pki_types::CertificateDer;
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::str::FromStr;
+use std::sync::Arc;
+
+/// The default address of a cluster.
+pub const DEFAULT_SERVERS: &str = "localhost:9092";
+
+/// `security.protocol`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SecurityProtocol {
+    /// Without encryption and login.
+    Plaintext,
+    /// TLS.
+    Ssl,
+    /// A login without encryption.
+    SaslPlaintext,
+    /// A login over TLS.
+    SaslSsl,
+}
+
+impl SecurityProtocol {
+    /// Whether it uses TLS.
+    pub fn is_encrypted(self) -> bool {
+        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
+    }
+
+    /// Whether clients log in.
+    pub fn has_login(self) -> bool {
+        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
+    }
+}
+
+impl FromStr for SecurityProtocol {
+    type Err = String;
+    fn from_str(text: &str) -> Result<SecurityProtocol, String> {
+        match text.trim().to_ascii_uppercase().as_str() {
+            "PLAINTEXT" => Ok(SecurityProtocol::Plaintext),
+            "SSL" => Ok(SecurityProtocol::Ssl),
+            "SASL_PLAINTEXT" => Ok(SecurityProtocol::SaslPlaintext),
+            "SASL_SSL" => Ok(SecurityProtocol::SaslSsl),
+            _ => Err(format!("`{text}` is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")),
+        }
+    }
+}
+
+/// A value and its line.
+#[derive(Clone)]
+struct ConfigValue {
+    text: String,
+    line: Option<usize>,
+}
+
+/// The options of the command line that override or complete a configuration.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ConnectOptions<'a> {
+    /// The address, before that of the configuration.
+    pub servers: Option<&'a str>,
+    /// The address if the configuration has none.
+    pub fallback_servers: Option<&'a str>,
+    /// The client id if the configuration has none.
+    pub client_id: &'a str,
+    /// Trust any certificate.
+    pub is_insecure: bool,
+}
+
+/// The properties of a Kafka client configuration, from a file or from an entry of `clusters.toml`.
+#[derive(Clone, Default)]
+pub struct ClientProperties {
+    /// Their name in messages: a file or a cluster.
+    name: String,
+    /// The same for settings without a line: a cluster's entry may add some to a file.
+    added_by: Option<String>,
+    /// The folder for relative file names.
+    folder: PathBuf,
+    values: BTreeMap<String, ConfigValue>,
+    /// A warning that others can read a password in the file.
+    exposure_warning: Option<String>,
+    /// Whether the cluster may be changed, if the configuration defines it.
+    pub is_read_only: Option<bool>,
+}
+
+impl std::fmt::Debug for ClientProperties {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        // Values may be passwords.
+        f.debug_struct("Settings")
+            .field("name", &self.name)
+            .field("keys", &self.values.keys().collect::<Vec<_>>())
+            .finish_non_exhaustive()
+    }
+}
+
+impl ClientProperties {
+    /// No configuration.
+    pub fn none() -> ClientProperties {
+        ClientProperties {
+            name: "neither --command-config nor --cluster is given".to_owned(),
+            ..ClientProperties::default()
+        }
+    }
+
+    /// The settings from a configuration file of a Java client, of librdkafka or of kcat.
+    ///
+    /// # Errors
+    /// Why it cannot be read.
+    pub fn read(path: &Path) -> Result<ClientProperties, String> {
+        let name = path.display().to_string();
+        let bytes = read_limited(path).map_err(|error| format!("{name}: {error}"))?;
+        let settings = properties::parse(&properties::decode_text(&bytes)).and_then(providers::resolve);
+        let settings = settings.map_err(|reason| format!("{name}, {reason}"))?;
+        let value = |setting: properties::Property| {
+            (setting.key, ConfigValue { text: setting.value, line: Some(setting.line) })
+        };
+        let folder = path.parent().map(Path::to_owned).unwrap_or_default();
+        Ok(ClientProperties {
+            name,
+            folder,
+            values: settings.into_iter().map(value).collect(),
+            ..ClientProperties::default()
+        })
+    }
+
+    /// The address of the cluster, if it is set.
+    pub fn servers(&self) -> Option<&str> {
+        self.first_set(&["bootstrap.servers", "metadata.broker.list"]).map(|(_, servers)| servers)
+    }
+
+    /// Sets a value, and replaces the old one.
+    fn set(&mut self, key: &str, text: &str) {
+        self.values.insert(key.to_owned(), ConfigValue { text: text.to_owned(), line: None });
+    }
+
+    /// Warnings: unknown settings, and quotes that are part of a value.
+    pub fn warnings(&self) -> Vec<String> {
+        let note = |(key, value): (&String, &ConfigValue)| match keys::classify(key) {
+            KeySupport::Unknown => Some(format!("{}: it is not known here, and left out", self.location(key))),
+            KeySupport::Supported if keys::SECRETS.contains(&key.as_str()) && is_quoted(&value.text) => {
+                Some(format!("{}: the quotes are taken as a part of it, as Kafka's clients do", self.location(key)))
+            }
+            _ => None,
+        };
+        self.values.iter().filter_map(note).chain(self.exposure_warning.clone()).collect()
+    }
+
+    /// The place of a setting, for messages.
+    fn location(&self, key: &str) -> String {
+        match (self.values.get(key), &self.added_by) {
+            (Some(ConfigValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
+            (Some(_), Some(entry)) => format!("{entry}: {key}"),
+            _ => format!("{}: {key}", self.name),
+        }
+    }
+
+    fn config_error(&self, key: &str, reason: impl std::fmt::Display) -> String {
+        format!("{}: {reason}", self.location(key))
+    }
+
+    /// A setting, without quotes around its value.
+    fn get(&self, key: &str) -> Option<&str> {
+        let text = self.values.get(key)?.text.trim();
+        Some(if is_quoted(text) { &text[1..text.len() - 1] } else { text })
+    }
+
+    /// The first of these settings that is set, and its name.
+    fn first_set<'k>(&self, keys: &[&'k str]) -> Option<(&'k str, &str)> {
+        keys.iter().find_map(|key| Some((*key, self.get(key).filter(|text| !text.is_empty())?)))
+    }
+
+    /// A password, from any source.
+    fn secret(&self, key: &str) -> Result<Option<Secret>, String> {
+        if let Some(value) = self.values.get(key).filter(|value| !value.text.is_empty()) {
+            return Ok(Some(Secret::from(value.text.as_str())));
+        }
+        let (variable, file, command) = (format!("{key}.env"), format!("{key}.file"), format!("{key}.command"));
+        let (location, text) = if let Some(name) = self.get(&variable) {
+            let text = std::env::var(name)
+                .map_err(|_| self.config_error(&variable, format!("the variable {name} is not set")))?;
+            (variable, text)
+        } else if let Some(bytes) = self.read_file(&file)? {
+            (file, properties::decode_text(&bytes))
+        } else if let Some(line) = self.get(&command) {
+            let text = run_command(line).map_err(|reason| self.config_error(&command, reason))?;
+            (command, text)
+        } else {
+            return Ok(None);
+        };
+        match text.trim_end_matches(['\r', '\n']) {
+            "" => Err(self.config_error(&location, "there is nothing in it")),
+            text => Ok(Some(Secret::from(text))),
+        }
+    }
+
+    /// The file that a setting names: relative to the current folder, as for Kafka's clients, or else to the configuration.
+    fn path(&self, key: &str) -> Option<PathBuf> {
+        let named = self.get(key).filter(|path| !path.is_empty())?;
+        let home = named.strip_prefix("~/").and_then(|rest| Some(etcetera::home_dir().ok()?.join(rest)));
+        let path = home.unwrap_or_else(|| PathBuf::from(named));
+        let beside = self.folder.join(&path);
+        Some(if !path.exists() && beside.exists() { beside } else { path })
+    }
+
+    /// The contents of the file that a setting names, or of all files in a folder.
+    fn read_file(&self, key: &str) -> Result<Option<Vec<u8>>, String> {
+        let Some(path) = self.path(key) else { return Ok(None) };
+        let failed = |error| self.config_error(key, format!("{}: {error}", path.display()));
+        if !path.is_dir() {
+            return read_limited(&path).map(Some).map_err(failed);
+        }
+        let entries = fs::read_dir(&path).and_then(Iterator::collect::<Result<Vec<_>, _>>).map_err(failed)?;
+        let mut files: Vec<PathBuf> = entries.iter().map(fs::DirEntry::path).filter(|path| path.is_file()).collect();
+        files.sort();
+        let mut all = Vec::new();
+        for file in files {
+            all.extend(read_limited(&file).map_err(failed)?);
+            all.push(b'\n');
+        }
+        Ok(Some(all))
+    }
+
+    /// The access to the cluster.
+    ///
+    /// # Errors
+    /// The first setting that is wrong, missing or not safe to ignore.
+    pub fn connection_config(&self, options: ConnectOptions<'_>) -> Result<ConnectionConfig, String> {
+        if let Some(key) = self.values.keys().find(|key| keys::classify(key) == KeySupport::Unsafe) {
+            return Err(self.config_error(key, "it is about security and not known here: ignoring it could be unsafe"));
+        }
+        let servers = options.servers.or(self.servers()).or(options.fallback_servers).unwrap_or(DEFAULT_SERVERS);
+        let addresses = Address::parse_list(servers)?;
+        let protocol = self.protocol(servers)?;
+        if options.is_insecure && !protocol.is_encrypted() {
+            return Err("--insecure is for TLS, and this cluster is reached in plain text".to_owned());
+        }
+        let tls = if protocol.is_encrypted() { Some(self.tls(options.is_insecure)?) } else { None };
+        let account = if protocol.has_login() { Some(Arc::new(self.account(&addresses)?)) } else { None };
+        let client_id = self.get("client.id").filter(|name| !name.is_empty()).unwrap_or(options.client_id).to_owned();
+        let registry = self.registry().transpose().map(|registry| registry.map(Arc::new));
+        let has_client_certificate = tls.is_some() && self.has_identity();
+        let is_read_only = self.is_read_only.unwrap_or(false);
+        Ok(ConnectionConfig { addresses, client_id, tls, has_client_certificate, account, is_read_only, registry })
+    }
+
+    /// The schema registry, from the settings of Confluent's clients.
+    fn registry(&self) -> Result<Option<RegistryConfig>, String> {
+        let key = "schema.registry.url";
+        let Some((_, urls)) = self.first_set(&[key]) else { return Ok(None) };
+        let url = urls.split(',').next().unwrap_or_default();
+        let mut access = RegistryConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
+        for before in ["schema.registry.", ""] {
+            if let Some(login) = self.secret(&format!("{before}basic.auth.user.info"))? {
+                access.authorization = Some(RegistryConfig::basic_auth(login.reveal()));
+            } else if let Some(token) = self.secret(&format!("{before}bearer.auth.token"))? {
+                access.authorization = Some(RegistryConfig::bearer_auth(&token));
+            }
+            if access.authorization.is_some() {
+                break;
+            }
+        }
+        access.trusted = self.trusted_certificates("schema.registry.")?;
+        Ok(Some(access))
+    }
+
+    /// The configured protocol, or else the listener's name before the first address.
+    fn protocol(&self, servers: &str) -> Result<SecurityProtocol, String> {
+        let named = address::security_protocol(servers).map(SecurityProtocol::from_str).transpose()?;
+        if let Some(text) = self.get("security.protocol") {
+            let configured: SecurityProtocol =
+                text.parse().map_err(|reason| self.config_error("security.protocol", reason))?;
+            return match named {
+                Some(named) if named != configured => {
+                    Err(self
+                        .config_error("security.protocol", format!("it is {text}, and {servers} says something else")))
+                }
+                _ => Ok(configured),
+            };
+        }
+        let idle = self.values.keys().find(|key| {
+            (key.starts_with("ssl.") || key.starts_with("sasl.")) && keys::classify(key) == KeySupport::Supported
+        });
+        match (named, idle) {
+            (Some(named), _) => Ok(named),
+            (None, None) => Ok(SecurityProtocol::Plaintext),
+            (None, Some(key)) => Err(self.config_error(
+                key,
+                "it has no effect without security.protocol, and everything would go out in plain text: set that to SSL or SASL_SSL",
+            )),
+        }
+    }
+
+    fn tls(&self, is_insecure: bool) -> Result<TlsClient, String> {
+        let list = |key| {
+            let names = self.get(key).unwrap_or_default().split([',', ':']).map(str::trim);
+            names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
+        };
+        let verification = if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
+        let options = TlsOptions {
+            trusted: if verification == CertVerification::Disabled { None } else { self.trusted_certificates("")? },
+            identity: self.identity()?,
+            verification,
+            protocols: list("ssl.enabled.protocols"),
+            cipher_suites: list("ssl.cipher.suites"),
+        };
+        TlsClient::new(options).map_err(|reason| format!("{}: {reason}", self.name))
+    }
+
+    fn cert_verification(&self) -> Result<CertVerification, String> {
+        let key = "enable.ssl.certificate.verification";
+        match self.get(key).map(str::to_ascii_lowercase).as_deref() {
+            None | Some("true" | "1" | "t" | "") => {}
+            Some("false" | "0" | "f") => return Ok(CertVerification::Disabled),
+            Some(_) => return Err(self.config_error(key, "it is neither true nor false")),
+        }
+        let key = "ssl.endpoint.identification.algorithm";
+        match self.get(key).map(str::to_ascii_lowercase).as_deref() {
+            None | Some("https") => Ok(CertVerification::Full),
+            Some("" | "none") => Ok(CertVerification::SkipHostname),
+            Some(other) => Err(self.config_error(key, format!("`{other}` is neither https nor empty"))),
+        }
+    }
+
+    /// The trusted authorities; `None`: those of the system. `of` is the prefix of the settings.
+    fn trusted_certificates(&self, of: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
+        let mut all = Vec::new();
+        for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{of}{key}")) {
+            let key = key.as_str();
+            if let Some((_, text)) = self.first_set(&[key]) {
+                all.extend(
+                    keystores::certificates(normalize_pem(text).as_bytes(), None)
+                        .map_err(|reason| self.config_error(key, reason))?,
+                );
+            }
+        }
+        // With `probe`, librdkafka uses the authorities of the system.
+        let key = &format!("{of}ssl.ca.location");
+        if let Some(bytes) = if self.get(key) == Some("probe") { None } else { self.read_file(key)? } {
+            all.extend(keystores::certificates(&bytes, None).map_err(|reason| self.config_error(key, reason))?);
+        }
+        let key = &format!("{of}ssl.truststore.location");
+        if let Some(bytes) = self.read_file(key)? {
+            let password = self.secret(&format!("{of}ssl.truststore.password"))?;
+            all.extend(
+                keystores::certificates(&bytes, password.as_ref()).map_err(|reason| self.config_error(key, reason))?,
+            );
+        }
+        Ok((!all.is_empty()).then_some(all))
+    }
+
+    /// Whether there is a client certificate.
+    fn has_identity(&self) -> bool {
+        let keys = [
+            "ssl.keystore.location",
+            "ssl.keystore.certificate.chain",
+            "ssl.certificate.pem",
+            "ssl.certificate.location",
+            "ssl.keystore.key",
+            "ssl.key.pem",
+            "ssl.key.location",
+        ];
+        self.first_set(&keys).is_some()
+    }
+
+    /// Our client certificate, if there is one.
+    fn identity(&self) -> Result<Option<ClientIdentity>, String> {
+        let key_password = self.secret("ssl.key.password")?;
+        let key = "ssl.keystore.location";
+        if let Some(bytes) = self.read_file(key)? {
+            let password = self.secret("ssl.keystore.password")?;
+            let identity = keystores::identity(&bytes, password.as_ref(), key_password.as_ref());
+            return identity.map(Some).map_err(|reason| self.config_error(key, reason));
+        }
+        let part = |inline: &[&'static str], file: &'static str| match self.first_set(inline) {
+            Some((key, text)) => Ok(Some((key, normalize_pem(text).into_bytes()))),
+            None => self.read_file(file).map(|bytes| bytes.map(|bytes| (file, bytes))),
+        };
+        let chain = part(&["ssl.keystore.certificate.chain", "ssl.certificate.pem"], "ssl.certificate.location")?;
+        let private = part(&["ssl.keystore.key", "ssl.key.pem"], "ssl.key.location")?;
+        match (chain, private) {
+            (None, None) => Ok(None),
+            (Some((_, chain)), Some((key, private))) => {
+                let identity = keystores::pem_identity(&chain, &private, key_password.as_ref());
+                identity.map(Some).map_err(|reason| self.config_error(key, reason))
+            }
+            // One file may contain both.
+            (Some((key, both)), None) | (None, Some((key, both))) => {
+                let identity = keystores::pem_identity(&both, &both, key_password.as_ref());
+                identity.map(Some).map_err(|reason| self.config_error(key, reason))
+            }
+        }
+    }
+}
+
+fn is_quoted(text: &str) -> bool {
+    text.len() >= 2 && ['"', '\''].into_iter().any(|quote| text.starts_with(quote) && text.ends_with(quote))
+}
+
+/// PEM from one line of a configuration (KIP-651), with the line breaks of a file.
+fn normalize_pem(text: &str) -> String {
+    let mut lines = String::new();
+    for (number, part) in text.split("-----").enumerate() {
+        // Odd parts are labels between dashes, even parts are the contents.
+        if number % 2 == 1 {
+            lines.push_str(&format!("-----{part}-----\n"));
+        } else {
+            part.split_whitespace().for_each(|line| lines.extend([line, "\n"]));
+        }
+    }
+    lines
+}
+
+/// The output of a command. It may ask for input at the terminal.
+fn run_command(command: &str) -> Result<String, String> {
+    let output = Command::new("sh").args(["-c", command]).stderr(Stdio::inherit()).stdin(Stdio::inherit()).output();
+    let output = output.map_err(|error| format!("the command did not start: {error}"))?;
+    if !output.status.success() {
+        return Err(format!("the command failed ({})", output.status));
+    }
+    String::from_utf8(output.stdout).map_err(|_| "the command printed no text".to_owned())
+}
+
+/// Reads a file with settings, keys or certificates, of at most 16 MiB.
+fn read_limited(path: &Path) -> io::Result<Vec<u8>> {
+    const BYTES_MAX: u64 = 16 << 20;
+    let mut bytes = Vec::new();
+    if fs::File::open(path)?.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, "it is larger than 16 MiB"));
+    }
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests;

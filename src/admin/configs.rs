@@ -1,0 +1,165 @@
+//! `config describe` and `config alter`.
+//!
+//! Invariant: requests for the settings of one broker go to that broker, as from Kafka's own tools.
+//!
+//! Not here: the settings and their valid values, which the brokers know.
+
+use super::{AdminError, Transport, check_error, pluralize, send_request, text};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use kafkarium_client::RequestTarget;
+use kafkarium_command::values::Setting;
+use kafkarium_command::{ConfigEntity, Reply};
+use serde_json::{Value, json};
+
+/// Kafka's `ConfigResource.Type`.
+pub(super) const TOPIC: i8 = 2;
+pub(super) const BROKER: i8 = 4;
+pub(super) const GROUP: i8 = 32;
+const CLIENT_METRICS: i8 = 16;
+/// Kafka's `AlterConfigOp.OpType`.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+/// Kafka's `DescribeConfigsResponse.ConfigSource.DEFAULT_CONFIG`.
+const DEFAULT_CONFIG: i8 = 5;
+/// Its `DYNAMIC_TOPIC_CONFIG`.
+const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+
+fn resource(entity: &ConfigEntity) -> (i8, String, RequestTarget) {
+    match entity {
+        ConfigEntity::Topic(name) => (TOPIC, name.clone(), RequestTarget::Any),
+        ConfigEntity::Group(name) => (GROUP, name.clone(), RequestTarget::Any),
+        ConfigEntity::ClientMetrics(name) => (CLIENT_METRICS, name.clone(), RequestTarget::Any),
+        ConfigEntity::Broker(id) => (BROKER, id.to_string(), RequestTarget::Broker(*id)),
+        ConfigEntity::Brokers => (BROKER, String::new(), RequestTarget::Any),
+    }
+}
+
+/// Where a value comes from, in words (Kafka's `ConfigSource`).
+fn source_name(code: i8) -> &'static str {
+    match code {
+        1 => "topic",
+        2 => "broker",
+        3 => "brokers",
+        4 => "start-up",
+        DEFAULT_CONFIG => "default",
+        6 => "logger",
+        7 => "subscription",
+        8 => "group",
+        _ => "unknown",
+    }
+}
+
+pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let (kind, name, to) = resource(entity);
+    let resource = DescribeConfigsResource::default()
+        .with_resource_type(kind)
+        .with_resource_name(text(&name))
+        .with_configuration_keys(None);
+    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+    let response = send_request!(transport, to, DescribeConfigs, request)?;
+    let (mut lines, mut data) = (Vec::new(), Vec::new());
+    for result in &response.results {
+        check_error(&entity.to_string(), result.error_code, result.error_message.as_ref())?;
+        let mut configs: Vec<_> =
+            result.configs.iter().filter(|config| all || config.config_source != DEFAULT_CONFIG).collect();
+        configs.sort_by(|a, b| a.name.cmp(&b.name));
+        for config in configs {
+            // A cluster may report secrets: they stay hidden.
+            let value = config.value.as_ref().filter(|_| !config.is_sensitive).map(|value| value.to_string());
+            let shown = match &value {
+                _ if config.is_sensitive => "(hidden)",
+                Some(value) => value,
+                None => "(none)",
+            };
+            let fixed = if config.read_only { ", fixed" } else { "" };
+            lines.push(format!("{} = {shown} ({}{fixed})", config.name, source_name(config.config_source)));
+            data.push(json!({
+                "name": config.name.to_string(),
+                "value": value,
+                "source": source_name(config.config_source),
+                "read_only": config.read_only,
+                "sensitive": config.is_sensitive,
+            }));
+        }
+    }
+    if lines.is_empty() {
+        lines.push(format!("{entity}: nothing but defaults (--all shows them)"));
+    }
+    Ok(Reply::with_data(lines.join("\n"), Value::Array(data)))
+}
+
+/// The settings of a topic itself, by name.
+pub(super) fn topic_overrides(topic: &str, transport: &mut dyn Transport) -> Result<Vec<Setting>, AdminError> {
+    let resource = DescribeConfigsResource::default()
+        .with_resource_type(TOPIC)
+        .with_resource_name(text(topic))
+        .with_configuration_keys(None);
+    let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
+    let response = send_request!(transport, RequestTarget::Any, DescribeConfigs, request)?;
+    let mut topic_overrides = Vec::new();
+    for result in &response.results {
+        check_error(topic, result.error_code, result.error_message.as_ref())?;
+        let set =
+            result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
+        topic_overrides.extend(set.filter_map(|config| {
+            Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
+        }));
+    }
+    topic_overrides.sort_by(|a, b| a.key.cmp(&b.key));
+    Ok(topic_overrides)
+}
+
+pub(super) fn alter(
+    entity: &ConfigEntity,
+    changed: &[Setting],
+    deleted: &[String],
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    set(entity, changed, deleted, transport)?;
+    let what = pluralize(changed.len() + deleted.len(), "setting");
+    let data = json!({"set": changed.len(), "deleted": deleted.len()});
+    Ok(Reply::with_data(format!("{entity}: {what} changed."), data))
+}
+
+/// An entity, the settings to set, and those to reset to their defaults.
+pub(super) type ConfigChange = (ConfigEntity, Vec<Setting>, Vec<String>);
+
+/// Changes settings.
+pub(super) fn set(
+    entity: &ConfigEntity,
+    changed: &[Setting],
+    deleted: &[String],
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    set_all(&[(entity.clone(), changed.to_vec(), deleted.to_vec())], transport)
+}
+
+/// Changes settings with one request: of one entity, or of several topics.
+pub(super) fn set_all(changes: &[ConfigChange], transport: &mut dyn Transport) -> Result<(), AdminError> {
+    let Some((first, ..)) = changes.first() else { return Ok(()) };
+    let (.., to) = resource(first);
+    let wire = |(entity, changed, deleted): &ConfigChange| {
+        let (kind, name, _) = resource(entity);
+        let set = changed.iter().map(|setting| {
+            let config = AlterableConfig::default().with_name(text(&setting.key)).with_config_operation(SET);
+            config.with_value(Some(text(&setting.value)))
+        });
+        let delete = deleted
+            .iter()
+            .map(|key| AlterableConfig::default().with_name(text(key)).with_config_operation(DELETE).with_value(None));
+        let resource = AlterConfigsResource::default().with_resource_type(kind).with_resource_name(text(&name));
+        resource.with_configs(set.chain(delete).collect())
+    };
+    let request = IncrementalAlterConfigsRequest::default().with_resources(changes.iter().map(wire).collect());
+    let response = send_request!(transport, to, IncrementalAlterConfigs, request)?;
+    for result in &response.responses {
+        let entity = changes.iter().map(|(entity, ..)| entity).find(|entity| {
+            let (kind, name, _) = resource(entity);
+            kind == result.resource_type && name == result.resource_name.as_str()
+        });
+        check_error(&entity.unwrap_or(first).to_string(), result.error_code, result.error_message.as_ref())?;
+    }
+    Ok(())
+}

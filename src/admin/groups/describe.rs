@@ -1,0 +1,358 @@
+//! `group describe`: the state, members, committed offsets and lag of a group, with either protocol.
+//!
+//! Invariant: names of members are shortened as far as they stay unique; JSON has the whole ids.
+//!
+//! Not here: the assignments of groups that are no consumer groups.
+
+use super::super::{AdminError, Transport, check_error, format_table, pluralize, send_request, topics};
+use super::{PLACEHOLDER, PartitionOffsets, coordinator, fetch_committed, group_id, shares, topic_metadata};
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
+    describe_groups_response as classic,
+};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_command::Reply;
+use kafkarium_engine::group::offsets::lag;
+use kafkarium_engine::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_observer::view::OTHER_KINDS;
+use kafkarium_protocol::consumer_protocol::decode_assignment;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, streams};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The protocol type whose assignments can be read.
+const CONSUMER: &str = "consumer";
+/// How older brokers report a group that does not exist.
+const DEAD: &str = "Dead";
+/// This much of an id distinguishes members with the same name.
+const ID_CHARS: usize = 4;
+
+/// A group, with any protocol.
+pub(super) struct GroupDescription {
+    pub(super) state: String,
+    pub(super) protocol_type: String,
+    /// The protocol that the members chose, or the coordinator's assignor.
+    pub(super) protocol: String,
+    /// The epochs of a group with the newer protocol: its own and its assignment's.
+    pub(super) epochs: Option<(i32, i32)>,
+    pub(super) members: Vec<MemberDescription>,
+}
+
+pub(super) struct MemberDescription {
+    pub(super) id: String,
+    pub(super) instance: Option<String>,
+    pub(super) client: String,
+    pub(super) host: String,
+    pub(super) epoch: Option<i32>,
+    pub(super) assigned: Vec<(String, i32)>,
+    /// Its tasks, in a group of Kafka Streams.
+    pub(super) tasks: Vec<String>,
+}
+
+impl MemberDescription {
+    fn name(&self) -> &str {
+        self.instance.as_deref().unwrap_or(&self.client)
+    }
+}
+
+/// Describes a group, with the newer protocol if it is not a classic group.
+pub(super) fn describe_group(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<GroupDescription, AdminError> {
+    let request = DescribeGroupsRequest::default().with_groups(vec![group_id(group)]);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeGroups, request)?;
+    let found = response.groups.into_iter().next().ok_or_else(|| AdminError::new("the group is not described"))?;
+    match ErrorCode::from_code(found.error_code) {
+        ErrorCode::None if found.group_state.as_str() != DEAD => Ok(from_classic_group(found)),
+        ErrorCode::None | ErrorCode::GroupIdNotFound => {
+            let found = describe_consumer_group(group, coordinator, transport)?;
+            let found = if found.is_none() { describe_streams_group(group, coordinator, transport)? } else { found };
+            let found = if found.is_none() { describe_other_group(group, coordinator, transport)? } else { found };
+            found.ok_or_else(|| AdminError::new(format!("there is no group {group}")))
+        }
+        _ => Err(check_error(group, found.error_code, found.error_message.as_ref()).expect_err("it is an error")),
+    }
+}
+
+fn describe_consumer_group(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Option<GroupDescription>, AdminError> {
+    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    // A cluster without this API has no such groups.
+    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ConsumerGroupDescribe, request)
+    else {
+        return Ok(None);
+    };
+    let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
+    match ErrorCode::from_code(found.error_code) {
+        ErrorCode::GroupIdNotFound => Ok(None),
+        _ => check_error(group, found.error_code, found.error_message.as_ref())
+            .map(|()| Some(from_consumer_group(found))),
+    }
+}
+
+/// A group of Kafka Streams (KIP-1071).
+fn describe_streams_group(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Option<GroupDescription>, AdminError> {
+    let request = StreamsGroupDescribeRequest {
+        group_ids: vec![StrBytes::from_string(group.to_owned())],
+        include_authorized_operations: false,
+    };
+    // As above.
+    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), StreamsGroupDescribe, request)
+    else {
+        return Ok(None);
+    };
+    let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
+    match ErrorCode::from_code(found.error_code) {
+        ErrorCode::GroupIdNotFound => Ok(None),
+        _ => {
+            check_error(group, found.error_code, found.error_message.as_ref()).map(|()| Some(from_streams_group(found)))
+        }
+    }
+}
+
+/// The partitions of its members follow from their active tasks.
+fn from_streams_group(found: streams::DescribedGroup) -> GroupDescription {
+    let subtopologies = found.topology.and_then(|topology| topology.subtopologies).unwrap_or_default();
+    let reads = |tasks: &streams::TaskIds| -> Vec<(String, i32)> {
+        let of = subtopologies.iter().filter(|one| one.subtopology_id == tasks.subtopology_id);
+        let topics = of.flat_map(|one| {
+            one.source_topics.iter().chain(one.repartition_source_topics.iter().map(|info| &info.name))
+        });
+        topics.flat_map(|topic| tasks.partitions.iter().map(|number| (topic.to_string(), *number))).collect()
+    };
+    let named = |tasks: &[streams::TaskIds], role: &str| -> Vec<String> {
+        let of = |ids: &streams::TaskIds| {
+            let id = ids.subtopology_id.to_string();
+            ids.partitions.iter().map(|number| format!("{id}_{number}{role}")).collect::<Vec<_>>()
+        };
+        tasks.iter().flat_map(of).collect()
+    };
+    let member = |member: streams::DescribedMember| {
+        let streams::Assignment { active_tasks, standby_tasks, warmup_tasks } = &member.assignment;
+        let others = [named(standby_tasks, " standby"), named(warmup_tasks, " warm-up")];
+        MemberDescription {
+            assigned: active_tasks.iter().flat_map(&reads).collect(),
+            tasks: [vec![named(active_tasks, "")], others.into()].concat().concat(),
+            id: member.member_id.to_string(),
+            instance: member.instance_id.map(|id| id.to_string()),
+            client: member.client_id.to_string(),
+            host: member.client_host.to_string(),
+            epoch: Some(member.member_epoch),
+        }
+    };
+    GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: STREAMS_GROUP_TYPE.to_owned(),
+        protocol: STREAMS_GROUP_TYPE.to_owned(),
+        epochs: Some((found.group_epoch, found.assignment_epoch)),
+        members: found.members.into_iter().map(member).collect(),
+    }
+}
+
+/// A share group, or a Streams group that cannot be described: the coordinator lists them among all.
+fn describe_other_group(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Option<GroupDescription>, AdminError> {
+    let response =
+        send_request!(transport, RequestTarget::Broker(coordinator), ListGroups, ListGroupsRequest::default())?;
+    let found = response.groups.into_iter().find(|found| found.group_id.as_str() == group);
+    if found.as_ref().is_some_and(|found| found.group_type.as_str() == SHARE_GROUP_TYPE)
+        && let Some(describe_group) = shares::describe_share_group(group, coordinator, transport)?
+    {
+        return Ok(Some(describe_group));
+    }
+    Ok(found.filter(|found| OTHER_KINDS.contains(&found.group_type.as_str())).map(|found| GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: found.group_type.to_string(),
+        protocol: String::new(),
+        epochs: None,
+        members: Vec::new(),
+    }))
+}
+
+fn from_classic_group(found: classic::DescribedGroup) -> GroupDescription {
+    let is_consumers = found.protocol_type.as_str() == CONSUMER;
+    let member = |member: classic::DescribedGroupMember| MemberDescription {
+        id: member.member_id.to_string(),
+        instance: member.group_instance_id.map(|id| id.to_string()),
+        client: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        epoch: None,
+        tasks: Vec::new(),
+        assigned: if is_consumers {
+            decode_assignment(member.member_assignment).unwrap_or_default()
+        } else {
+            Vec::new()
+        },
+    };
+    GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: found.protocol_type.to_string(),
+        protocol: found.protocol_data.to_string(),
+        epochs: None,
+        members: found.members.into_iter().map(member).collect(),
+    }
+}
+
+fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
+    let assigned = |assignment: &newer::Assignment| {
+        let of = |topic: &newer::TopicPartitions| {
+            let name = topic.topic_name.0.to_string();
+            topic.partitions.iter().map(|partition| (name.clone(), *partition)).collect::<Vec<_>>()
+        };
+        assignment.topic_partitions.iter().flat_map(of).collect()
+    };
+    let member = |member: newer::Member| MemberDescription {
+        assigned: assigned(&member.assignment),
+        id: member.member_id.to_string(),
+        instance: member.instance_id.map(|id| id.to_string()),
+        client: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        epoch: Some(member.member_epoch),
+        tasks: Vec::new(),
+    };
+    GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: CONSUMER.to_owned(),
+        protocol: found.assignor_name.to_string(),
+        epochs: Some((found.group_epoch, found.assignment_epoch)),
+        members: found.members.into_iter().map(member).collect(),
+    }
+}
+
+/// The name of each member, by its id: its instance or client id, with the end of its member id if another has the same name.
+pub(super) fn member_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
+    let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
+    let name = |member: &MemberDescription| match alike(member.name()) {
+        1 => member.name().to_owned(),
+        _ => {
+            let from = member.id.char_indices().rev().nth(ID_CHARS - 1).map_or(0, |(at, _)| at);
+            format!("{} …{}", member.name(), &member.id[from..])
+        }
+    };
+    members.iter().map(|member| (member.id.as_str(), name(member))).collect()
+}
+
+pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let group = describe_group(name, coordinator, transport)?;
+    if group.protocol_type == SHARE_GROUP_TYPE && group.epochs.is_some() {
+        return shares::describe(name, &group, coordinator, transport);
+    }
+    if OTHER_KINDS.contains(&group.protocol_type.as_str()) && group.epochs.is_none() {
+        let (kind, state) = (&group.protocol_type, &group.state);
+        let text =
+            format!("{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}");
+        let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
+        return Ok(Reply::with_data(text, data));
+    }
+    let offsets = fetch_committed(name, coordinator, transport)?;
+    let names = member_names(&group.members);
+    let mut owners: BTreeMap<(String, i32), &MemberDescription> = BTreeMap::new();
+    for member in &group.members {
+        owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
+    }
+    let mut ends = PartitionOffsets::new();
+    let topics: BTreeSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
+    for topic in topics {
+        // The end of a deleted topic is unknown: the rest is still useful.
+        let Ok(found) = topic_metadata(topic, transport) else { continue };
+        ends.extend(
+            topics::offsets(&found, topics::LATEST, transport)
+                .into_iter()
+                .map(|(part, end)| ((topic.clone(), part), end)),
+        );
+    }
+    let partitions: BTreeSet<&(String, i32)> = offsets.keys().chain(owners.keys()).collect();
+    let (mut rows, mut data) = (Vec::new(), Vec::new());
+    for partition in partitions {
+        let (offset, end, owner) =
+            (offsets.get(partition).copied(), ends.get(partition).copied(), owners.get(partition));
+        let lag = offset.zip(end).and_then(|(offset, end)| i64::try_from(lag(offset, end)).ok());
+        let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
+        let member = owner.map_or(PLACEHOLDER, |owner| names[owner.id.as_str()].as_str());
+        rows.push(vec![
+            format!("{}/{}", partition.0, partition.1),
+            render(offset),
+            render(end),
+            render(lag),
+            member.to_owned(),
+        ]);
+        data.push(json!({
+            "topic": partition.0, "partition": partition.1, "committed": offset, "end": end, "lag": lag,
+            "member": owner.map(|owner| owner.id.as_str()),
+        }));
+    }
+    let render = match rows.is_empty() {
+        true => "nothing committed".to_owned(),
+        false => format_table(&["PARTITION", "COMMITTED", "END", "LAG", "MEMBER"], &rows),
+    };
+    let lines = [
+        Some(format_heading(name, &group, coordinator)),
+        Some(render),
+        format_idle_members(&group, &names),
+        tasks(&group, &names),
+    ];
+    let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
+    Ok(Reply::with_data(text, group_json(name, &group, coordinator, data)))
+}
+
+/// The tasks of each member of a group of Kafka Streams.
+fn tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
+    let busy = group.members.iter().filter(|member| !member.tasks.is_empty());
+    let lines: Vec<String> =
+        busy.map(|member| format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))).collect();
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+/// The members that no line about a partition names.
+fn format_idle_members(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
+    let idle = group.members.iter().filter(|member| member.assigned.is_empty());
+    let idle: Vec<&str> = idle.map(|member| names[member.id.as_str()].as_str()).collect();
+    // The assignments of other types of members, such as Connect's tasks, are not shown.
+    let what = if group.protocol_type == CONSUMER { "without a partition" } else { "members" };
+    (!idle.is_empty()).then(|| format!("{what}: {}", idle.join(", ")))
+}
+
+pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: BrokerId) -> String {
+    let epochs = match group.epochs {
+        Some((epoch, assigned)) if epoch != assigned => format!("epoch {epoch}, assigned {assigned} · "),
+        Some((epoch, _)) => format!("epoch {epoch} · "),
+        None => String::new(),
+    };
+    format!(
+        "{name}: {} · {} · {epochs}coordinator {coordinator} · {}",
+        group.state,
+        if group.protocol.is_empty() { "no protocol" } else { group.protocol.as_str() },
+        pluralize(group.members.len(), "member"),
+    )
+}
+
+pub(super) fn group_json(name: &str, group: &GroupDescription, coordinator: BrokerId, partitions: Vec<Value>) -> Value {
+    let members = group.members.iter().map(|member| {
+        json!({
+            "member": member.id, "instance": member.instance, "client": member.client, "host": member.host,
+            "epoch": member.epoch, "tasks": (group.protocol_type == STREAMS_GROUP_TYPE).then_some(&member.tasks),
+        })
+    });
+    json!({
+        "group": name, "state": group.state, "protocol_type": group.protocol_type, "protocol": group.protocol,
+        "epoch": group.epochs.map(|(epoch, _)| epoch),
+        "assignment_epoch": group.epochs.map(|(_, assigned)| assigned),
+        "coordinator": coordinator, "members": members.collect::<Vec<_>>(), "partitions": partitions,
+    })
+}

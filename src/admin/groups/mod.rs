@@ -1,0 +1,270 @@
+//! `group list`, `reset` and `delete`; `describe` is in [`describe`].
+//!
+//! Invariants: `reset` shows the present and the new offset of each partition, and changes them only with `--execute`. It refuses a group with
+//! members, because their next commit would overwrite the offsets.
+//!
+//! Not here: membership in a group.
+
+mod describe;
+pub mod offsets;
+mod shares;
+pub mod topic_lock;
+
+use super::{
+    AdminError, Transport, broker_id, check_error, format_table, metadata, pluralize, send_request, text, topics,
+    with_retries,
+};
+use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
+use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::messages::{
+    DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_command::values::StartPosition;
+use kafkarium_command::{GroupCommand, Reply};
+use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use topic_lock::GroupMembership;
+
+/// Shown for an unknown value.
+const PLACEHOLDER: &str = "–";
+
+/// Why a group cannot be deleted yet, after its name.
+pub const HAS_MEMBERS: &str = "has members";
+
+/// Offsets by topic and partition.
+type PartitionOffsets = BTreeMap<(String, i32), i64>;
+
+/// Runs a command about groups.
+pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
+    let outcome = match command {
+        GroupCommand::List => with_retries(transport, list),
+        GroupCommand::Describe { name } => with_retries(transport, |transport| describe::describe(name, transport)),
+        GroupCommand::Reset { name, topic, to, execute } => {
+            with_retries(transport, |transport| reset(name, topic, *to, *execute, transport))
+        }
+        GroupCommand::Delete { name } => with_retries(transport, |transport| delete(name, transport)),
+    };
+    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+}
+
+fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let brokers = metadata(None, transport)?.brokers;
+    let mut found = Vec::new();
+    for broker in brokers {
+        let to = RequestTarget::Broker(broker_id(broker.node_id));
+        let response = send_request!(transport, to, ListGroups, ListGroupsRequest::default())?;
+        check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
+        found.extend(response.groups.into_iter().map(|group| (group, broker.node_id.0)));
+    }
+    found.sort_by(|(a, _), (b, _)| a.group_id.cmp(&b.group_id));
+    let rows: Vec<Vec<String>> = found
+        .iter()
+        .map(|(group, coordinator)| {
+            let kind = if group.protocol_type.is_empty() { PLACEHOLDER } else { group.protocol_type.as_str() };
+            let protocol = if group.group_type.is_empty() { PLACEHOLDER } else { group.group_type.as_str() };
+            [group.group_id.as_str(), group.group_state.as_str(), kind, protocol, &coordinator.to_string()]
+                .map(str::to_owned)
+                .to_vec()
+        })
+        .collect();
+    let data = found.iter().map(|(group, coordinator)| {
+        json!({
+            "group": group.group_id.as_str(), "state": group.group_state.as_str(), "type": group.group_type.as_str(),
+            "protocol_type": group.protocol_type.as_str(), "coordinator": coordinator,
+        })
+    });
+    let data = Value::Array(data.collect());
+    if rows.is_empty() {
+        return Ok(Reply::with_data("no groups", data));
+    }
+    Ok(Reply::with_data(format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows), data))
+}
+
+fn coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+    let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![text(group)]);
+    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    check_error(group, found.error_code, None)?;
+    Ok(broker_id(found.node_id))
+}
+
+fn group_id(group: &str) -> GroupId {
+    GroupId(text(group))
+}
+
+fn fetch_committed(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<PartitionOffsets, AdminError> {
+    let request_group =
+        OffsetFetchRequestGroup::default().with_group_id(group_id(group)).with_member_epoch(-1).with_topics(None);
+    let request = OffsetFetchRequest::default().with_groups(vec![request_group]);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
+    let mut offsets = PartitionOffsets::new();
+    for found in response.groups {
+        check_error(group, found.error_code, None)?;
+        for topic in found.topics {
+            let name = topic.name.0.to_string();
+            let partitions = topic.partitions.iter().filter(|partition| partition.committed_offset >= 0);
+            offsets.extend(
+                partitions.map(|partition| ((name.clone(), partition.partition_index), partition.committed_offset)),
+            );
+        }
+    }
+    Ok(offsets)
+}
+
+fn topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
+    let topic = metadata(Some(name), transport)?.topics.into_iter().next();
+    let topic = topic.ok_or_else(|| AdminError::new(format!("there is no topic {name}")))?;
+    check_error(name, topic.error_code, None).map(|()| topic)
+}
+
+fn reset(
+    name: &str,
+    topic: &str,
+    to: StartPosition,
+    execute: bool,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let is_share = require_no_members(name, coordinator, transport)?;
+    let before = match is_share {
+        true => shares::start_offsets(name, coordinator, transport)?,
+        false => fetch_committed(name, coordinator, transport)?,
+    };
+    let found = topic_metadata(topic, transport)?;
+    let after = target_offsets(&found, to, transport);
+    if after.len() < found.partitions.len() {
+        return Err(AdminError::retriable(format!("not every partition of {topic} has a leader")));
+    }
+    let after = after.into_iter().map(|(part, offset)| ((topic.to_owned(), part), offset)).collect();
+    if execute {
+        match is_share {
+            true => shares::alter_start_offsets(name, &after, coordinator, transport)?,
+            false => commit(name, &after, coordinator, transport)?,
+        }
+    }
+    Ok(reset_reply(name, &before, &after, execute))
+}
+
+/// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a share group.
+fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<bool, AdminError> {
+    match describe::describe_group(name, coordinator, transport) {
+        Ok(group) if !group.members.is_empty() => {
+            let members = pluralize(group.members.len(), "member");
+            Err(AdminError::new(format!("{name} has {members}: stop them first, or they commit over it")))
+        }
+        Ok(group) => Ok(group.protocol_type == SHARE_GROUP_TYPE),
+        // A group that does not exist yet can get start offsets.
+        Err(error) if !error.is_retriable => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// The offsets of a group before and after a reset.
+fn reset_reply(name: &str, before: &PartitionOffsets, after: &PartitionOffsets, execute: bool) -> Reply {
+    let render = |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
+    let row = |(at, offset): (&(String, i32), &i64)| {
+        vec![format!("{}/{}", at.0, at.1), render(before.get(at)), offset.to_string()]
+    };
+    let rows: Vec<Vec<String>> = after.iter().map(row).collect();
+    let last = if execute { "Committed." } else { "Nothing has changed: --execute does it." };
+    let text = format!("{}\n{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
+    let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
+    let partitions: Vec<Value> = after.iter().map(partition).collect();
+    Reply::with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
+}
+
+/// The new offset of each partition, within its log.
+fn target_offsets(
+    topic: &MetadataResponseTopic,
+    to: StartPosition,
+    transport: &mut dyn Transport,
+) -> BTreeMap<i32, i64> {
+    let (starts, ends) = topics::offset_ranges(topic, transport);
+    let moment_ms = match to {
+        StartPosition::Timestamp(at_ms) => Some(at_ms),
+        StartPosition::Ago(ago) => {
+            Some(transport.wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
+        }
+        _ => None,
+    };
+    let at_moment = moment_ms.map(|at_ms| topics::offsets(topic, at_ms, transport)).unwrap_or_default();
+    let target = |(part, end): (i32, i64)| {
+        let start = starts.get(&part).copied()?;
+        let wanted = match to {
+            StartPosition::Earliest => start,
+            StartPosition::Latest => end,
+            StartPosition::Offset(offset) => offset,
+            StartPosition::Last(records) => end - i64::from(records),
+            StartPosition::Ago(_) | StartPosition::Timestamp(_) => match at_moment.get(&part).copied()? {
+                // No record is that late.
+                ..0 => end,
+                offset => offset,
+            },
+        };
+        Some((part, wanted.clamp(start, end)))
+    };
+    ends.into_iter().filter_map(target).collect()
+}
+
+fn commit(
+    name: &str,
+    offsets: &PartitionOffsets,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    let bare = offsets.iter().map(|((topic, part), offset)| (topic.as_str(), *part, *offset, ""));
+    commit_with_metadata(name, bare, None, coordinator, transport)
+}
+
+/// Commits offsets, each with its partition and metadata: as a member of the group, or without one if the group has no members.
+fn commit_with_metadata<'a>(
+    name: &str,
+    offsets: impl Iterator<Item = (&'a str, i32, i64, &'a str)>,
+    membership: Option<&GroupMembership>,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
+    for (topic, part, offset, metadata) in offsets {
+        let partition = OffsetCommitRequestPartition::default()
+            .with_partition_index(part)
+            .with_committed_offset(offset)
+            .with_committed_leader_epoch(-1)
+            .with_committed_metadata(Some(text(metadata)));
+        topics.entry(topic).or_default().push(partition);
+    }
+    let topic = |(name, partitions): (&str, _)| {
+        OffsetCommitRequestTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+    };
+    let request = OffsetCommitRequest::default()
+        .with_group_id(group_id(name))
+        .with_generation_id_or_member_epoch(membership.map_or(-1, |membership| membership.generation))
+        .with_member_id(text(membership.map_or("", |membership| &membership.member)))
+        .with_topics(topics.into_iter().map(topic).collect());
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetCommit, request)?;
+    let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.try_for_each(|partition| check_error(name, partition.error_code, None))
+}
+
+fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(name)]);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), DeleteGroups, request)?;
+    let error = response.results.first().map_or(0, |result| result.error_code);
+    match ErrorCode::from_code(error) {
+        ErrorCode::GroupIdNotFound => Err(AdminError::new(format!("there is no group {name}"))),
+        ErrorCode::NonEmptyGroup => Err(AdminError::new(format!("{name} {HAS_MEMBERS}: stop them first"))),
+        _ => check_error(name, error, None)
+            .map(|()| Reply::with_data(format!("{name} is deleted."), json!({"group": name}))),
+    }
+}

@@ -1,0 +1,203 @@
+//! The committed offsets of a group in all of its topics: reads them, and commits others.
+//!
+//! Not here: the source of the new offsets (a file, a copy of the cluster).
+
+use super::super::{AdminError, Transport, check_error, pluralize, send_request, topics, with_retries};
+use super::topic_lock::GroupMembership;
+use super::{
+    PartitionOffsets, commit, commit_with_metadata, coordinator, fetch_committed, group_id, require_no_members,
+    reset_reply, target_offsets,
+};
+use kafka_protocol::messages::OffsetFetchRequest;
+use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::{TopicPartition, topic_name};
+use kafkarium_command::Reply;
+use kafkarium_command::values::StartPosition;
+use kafkarium_protocol::error::ErrorCode;
+use std::collections::{BTreeMap, BTreeSet};
+
+fn by_topic_partition(offsets: PartitionOffsets) -> BTreeMap<TopicPartition, i64> {
+    offsets.into_iter().map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset)).collect()
+}
+
+/// The names of all groups, in their order.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn list_groups(transport: &mut dyn Transport) -> Result<Vec<String>, String> {
+    match with_retries(transport, super::list) {
+        Ok(Reply::Done { data, .. }) => {
+            let rows = data.as_array().cloned().unwrap_or_default();
+            Ok(rows.iter().filter_map(|row| row["group"].as_str().map(str::to_owned)).collect())
+        }
+        Ok(Reply::Failed { reason, .. }) => Err(reason),
+        Err(error) => Err(error.into_message(transport)),
+    }
+}
+
+/// The committed offsets of a group; none if it does not exist.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn committed_offsets(group: &str, transport: &mut dyn Transport) -> Result<BTreeMap<TopicPartition, i64>, String> {
+    let found = with_retries(transport, |transport| {
+        let coordinator = coordinator(group, transport)?;
+        fetch_committed(group, coordinator, transport)
+    });
+    found.map(by_topic_partition).map_err(|error| error.into_message(transport))
+}
+
+/// An offset of each partition, with its metadata.
+pub type OffsetsAndMetadata = BTreeMap<TopicPartition, (i64, String)>;
+
+/// The committed offsets of these partitions and their metadata; `None` while an open transaction may change them.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn fetch_stable_offsets(
+    group: &str,
+    partitions: &[TopicPartition],
+    transport: &mut dyn Transport,
+) -> Result<Option<OffsetsAndMetadata>, String> {
+    with_retries(transport, |transport| try_fetch_stable(group, partitions, transport))
+        .map_err(|error| error.into_message(transport))
+}
+
+fn try_fetch_stable(
+    group: &str,
+    partitions: &[TopicPartition],
+    transport: &mut dyn Transport,
+) -> Result<Option<OffsetsAndMetadata>, AdminError> {
+    let coordinator = coordinator(group, transport)?;
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for at in partitions {
+        topics.entry(&at.topic).or_default().push(at.partition);
+    }
+    let topic = |(name, partitions): (&str, Vec<i32>)| {
+        OffsetFetchRequestTopics::default().with_name(topic_name(name)).with_partition_indexes(partitions)
+    };
+    let request_group = OffsetFetchRequestGroup::default()
+        .with_group_id(group_id(group))
+        .with_member_epoch(-1)
+        .with_topics(Some(topics.into_iter().map(topic).collect()));
+    let request = OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
+    let mut offsets = BTreeMap::new();
+    for found in response.groups {
+        check_error(group, found.error_code, None)?;
+        for topic in found.topics {
+            for part in topic.partitions {
+                match ErrorCode::from_code(part.error_code) {
+                    ErrorCode::UnstableOffsetCommit => return Ok(None),
+                    // It does not exist yet.
+                    ErrorCode::UnknownTopicOrPartition => continue,
+                    _ => check_error(group, part.error_code, None)?,
+                }
+                if part.committed_offset >= 0 {
+                    let metadata = part.metadata.map(|metadata| metadata.to_string()).unwrap_or_default();
+                    let at = TopicPartition::new(&topic.name.0, part.partition_index);
+                    offsets.insert(at, (part.committed_offset, metadata));
+                }
+            }
+        }
+    }
+    Ok(Some(offsets))
+}
+
+/// Commits offsets and their metadata as a member of a group.
+///
+/// # Errors
+/// Why they were not committed.
+pub fn commit_as_member(
+    group: &str,
+    offsets: &OffsetsAndMetadata,
+    membership: &GroupMembership,
+    transport: &mut dyn Transport,
+) -> Result<(), String> {
+    let result = with_retries(transport, |transport| {
+        let coordinator = coordinator(group, transport)?;
+        let offsets = offsets
+            .iter()
+            .map(|(at, (offset, metadata))| (at.topic.as_str(), at.partition, *offset, metadata.as_str()));
+        commit_with_metadata(group, offsets, Some(membership), coordinator, transport)
+    });
+    result.map_err(|error| error.into_message(transport))
+}
+
+/// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
+pub fn reset_all(group: &str, to: StartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
+    with_retries(transport, |transport| try_reset_all(group, to, execute, transport))
+        .unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+}
+
+fn try_reset_all(
+    group: &str,
+    to: StartPosition,
+    execute: bool,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(group, transport)?;
+    require_no_members(group, coordinator, transport)?;
+    let before = fetch_committed(group, coordinator, transport)?;
+    let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
+    if names.is_empty() {
+        return Err(AdminError::new(format!("{group} has committed no offsets: name a topic")));
+    }
+    let mut after = PartitionOffsets::new();
+    for name in names {
+        let topic = topics::find(name, transport)?;
+        let offsets = target_offsets(&topic, to, transport);
+        if offsets.len() < topic.partitions.len() {
+            return Err(AdminError::retriable(format!("not every partition of {name} has a leader")));
+        }
+        after.extend(offsets.into_iter().map(|(part, offset)| ((name.to_owned(), part), offset)));
+    }
+    if execute {
+        commit(group, &after, coordinator, transport)?;
+    }
+    Ok(reset_reply(group, &before, &after, execute))
+}
+
+/// Shows the new offsets of a group without members, and commits them if `execute` is set. An offset outside a partition's log is replaced by the
+/// nearer end.
+pub fn reset_to(
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, i64>,
+    execute: bool,
+    transport: &mut dyn Transport,
+) -> Reply {
+    with_retries(transport, |transport| try_reset_to(group, offsets, execute, transport))
+        .unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+}
+
+fn try_reset_to(
+    group: &str,
+    offsets: &BTreeMap<TopicPartition, i64>,
+    execute: bool,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(group, transport)?;
+    require_no_members(group, coordinator, transport)?;
+    let before = fetch_committed(group, coordinator, transport)?;
+    let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
+    let mut after = PartitionOffsets::new();
+    for name in names {
+        let topic = topics::find(name, transport)?;
+        let (starts, ends) = topics::offset_ranges(&topic, transport);
+        for (at, offset) in offsets.iter().filter(|(at, _)| at.topic == name) {
+            if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {
+                let has = pluralize(topic.partitions.len(), "partition");
+                return Err(AdminError::new(format!("{name} has {has}: there is no {}", at.partition)));
+            }
+            let (Some(start), Some(end)) = (starts.get(&at.partition), ends.get(&at.partition)) else {
+                return Err(AdminError::retriable(format!("{at} has no leader that answers")));
+            };
+            after.insert((name.to_owned(), at.partition), *offset.clamp(start, end));
+        }
+    }
+    if execute {
+        commit(group, &after, coordinator, transport)?;
+    }
+    Ok(reset_reply(group, &before, &after, execute))
+}

@@ -1,0 +1,154 @@
+//! Share groups (KIP-932): their members, and the start offset of each partition. All records below it are acknowledged
+//! or archived.
+//!
+//! Invariant: the start offset changes only while the group has no members, as the cluster requires.
+
+use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
+use super::describe::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
+use super::{PLACEHOLDER, PartitionOffsets, group_id, topic_metadata};
+use kafka_protocol::messages::alter_share_group_offsets_request as alter;
+use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
+use kafka_protocol::messages::share_group_describe_response as told;
+use kafka_protocol::messages::{
+    AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
+};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_command::Reply;
+use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A share group; `None` if the cluster cannot describe it.
+pub(super) fn describe_share_group(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Option<GroupDescription>, AdminError> {
+    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ShareGroupDescribe, request) else {
+        return Ok(None);
+    };
+    let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
+    check_error(group, found.error_code, found.error_message.as_ref())?;
+    let owns = |assignment: &told::Assignment| {
+        let topics = assignment.topic_partitions.iter();
+        let of = |topic: &told::TopicPartitions| {
+            let name = topic.topic_name.0.to_string();
+            topic.partitions.iter().map(|partition| (name.clone(), *partition)).collect::<Vec<_>>()
+        };
+        topics.flat_map(of).collect()
+    };
+    let member = |member: told::Member| MemberDescription {
+        tasks: Vec::new(),
+        assigned: owns(&member.assignment),
+        id: member.member_id.to_string(),
+        instance: None,
+        client: member.client_id.to_string(),
+        host: member.client_host.to_string(),
+        epoch: Some(member.member_epoch),
+    };
+    Ok(Some(GroupDescription {
+        state: found.group_state.to_string(),
+        protocol_type: SHARE_GROUP_TYPE.to_owned(),
+        protocol: found.assignor_name.to_string(),
+        epochs: Some((found.group_epoch, found.assignment_epoch)),
+        members: found.members.into_iter().map(member).collect(),
+    }))
+}
+
+/// The start offset of each partition, if it has one.
+pub(super) fn start_offsets(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<PartitionOffsets, AdminError> {
+    let request_group =
+        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(group)).with_topics(None);
+    let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeShareGroupOffsets, request)?;
+    let mut offsets = PartitionOffsets::new();
+    for found in response.groups {
+        check_error(group, found.error_code, found.error_message.as_ref())?;
+        for topic in found.topics {
+            let name = topic.topic_name.0.to_string();
+            let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
+            offsets.extend(known.map(|one| ((name.clone(), one.partition_index), one.start_offset)));
+        }
+    }
+    Ok(offsets)
+}
+
+/// Changes start offsets.
+pub(super) fn alter_start_offsets(
+    group: &str,
+    offsets: &PartitionOffsets,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    let mut topics: BTreeMap<&str, Vec<alter::AlterShareGroupOffsetsRequestPartition>> = BTreeMap::new();
+    for ((topic, partition), offset) in offsets {
+        let partition = alter::AlterShareGroupOffsetsRequestPartition::default()
+            .with_partition_index(*partition)
+            .with_start_offset(*offset);
+        topics.entry(topic.as_str()).or_default().push(partition);
+    }
+    let topic = |(name, partitions): (&str, Vec<_>)| {
+        alter::AlterShareGroupOffsetsRequestTopic::default()
+            .with_topic_name(topic_name(name))
+            .with_partitions(partitions)
+    };
+    let request = AlterShareGroupOffsetsRequest::default()
+        .with_group_id(group_id(group))
+        .with_topics(topics.into_iter().map(topic).collect());
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), AlterShareGroupOffsets, request)?;
+    check_error(group, response.error_code, response.error_message.as_ref())?;
+    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    partitions.try_for_each(|one| check_error(group, one.error_code, one.error_message.as_ref()))
+}
+
+/// The description of a share group.
+pub(super) fn describe(
+    name: &str,
+    group: &GroupDescription,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let starts = start_offsets(name, coordinator, transport)?;
+    let names = member_names(&group.members);
+    let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
+    for member in &group.members {
+        for partition in &member.assigned {
+            readers.entry(partition.clone()).or_default().push(member);
+        }
+    }
+    let keys: BTreeSet<&(String, i32)> = starts.keys().chain(readers.keys()).collect();
+    let mut ends = PartitionOffsets::new();
+    for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
+        // The end of a deleted topic is unknown.
+        let Ok(found) = topic_metadata(topic, transport) else { continue };
+        let latest = topics::offsets(&found, topics::LATEST, transport);
+        ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
+    }
+    let (mut rows, mut data) = (Vec::new(), Vec::new());
+    for partition in keys {
+        let (start, end) = (starts.get(partition).copied(), ends.get(partition).copied());
+        let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();
+        let shown: Vec<&str> = members.iter().map(|member| names[member.id.as_str()].as_str()).collect();
+        let shown = if shown.is_empty() { PLACEHOLDER.to_owned() } else { shown.join(", ") };
+        let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
+        rows.push(vec![format!("{}/{}", partition.0, partition.1), render(start), render(end), shown]);
+        data.push(json!({
+            "topic": partition.0, "partition": partition.1, "start": start, "end": end,
+            "members": members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>(),
+        }));
+    }
+    let partitions = match rows.is_empty() {
+        true => "nothing read".to_owned(),
+        false => format_table(&["PARTITION", "START", "END", "MEMBERS"], &rows),
+    };
+    let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
+    let data: Vec<Value> = data;
+    Ok(Reply::with_data(text, group_json(name, group, coordinator, data)))
+}

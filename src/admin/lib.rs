@@ -1,0 +1,285 @@
+//! The commands that work on any Kafka-compatible cluster (`topic`, `config`, `drain`, `reassign`, `elect`, `quorum`, `group`, `transaction`, `acl`,
+//! `user`, `quota`). They use Kafka's own requests, and the same code serves live, simulated and remote clusters.
+//!
+//! Invariants: output comes from responses of the cluster. An error has Kafka's name for it and the broker's message. Retriable errors, for example
+//! during an election of the controller, are retried until the timeout.
+//!
+//! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+pub mod acls;
+pub mod client_config;
+mod configs;
+pub mod groups;
+pub mod net;
+mod partitions;
+pub mod probe;
+mod quorum;
+mod quotas;
+pub mod reassignment;
+pub mod rights;
+pub mod runner;
+pub mod scram_users;
+pub mod tcp_transport;
+#[cfg(test)]
+mod tests;
+pub mod topic_copy;
+mod topics;
+pub mod transactions;
+
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::MetadataResponse;
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_command::values::pluralize;
+use kafkarium_command::{
+    Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand, UserCommand,
+};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use net::blocking::BlockingConnection;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// Wall time, in milliseconds since 1970 UTC.
+pub fn wall_ms() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Sends requests to a cluster and returns the responses.
+pub trait Transport {
+    /// Sends a request and waits for the response. An error describes the connection.
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String>;
+
+    /// The same for a response that the command can do without: it does not wait for a broker that is down.
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        self.send(to, request)
+    }
+
+    /// Waits before a request is repeated. False if the command has no time left.
+    fn wait(&mut self, pause: Duration) -> bool;
+
+    /// Whether to continue after the timeout, for this reason: it waits in that case.
+    fn retry_after_timeout(&mut self, _reason: &str) -> bool {
+        false
+    }
+
+    /// The missing right behind an authorization error of the last response, and how to get it; `words` name the resource. `None`: it is unknown.
+    fn explain_denial(&self, _error: ErrorCode, _message: &str) -> Option<String> {
+        None
+    }
+
+    /// A connection for the requests about SCRAM users.
+    /// `None`: there is none, as in a simulated cluster.
+    fn open_blocking(&mut self) -> Option<Result<BlockingConnection, String>> {
+        None
+    }
+
+    /// The options with which Kafka's own tools reach the cluster. `None`: they cannot reach it.
+    fn kafka_tool_options(&self) -> Option<String> {
+        None
+    }
+
+    /// Whether a command that only reads may remove leftovers that it finds.
+    fn may_change(&self) -> bool {
+        true
+    }
+
+    /// The wall time at the cluster, in milliseconds since 1970. A simulated cluster has its own.
+    fn wall_ms(&self) -> i64 {
+        wall_ms()
+    }
+}
+
+/// The timeout that requests give a broker, in milliseconds.
+const TIMEOUT_MS: i32 = 10_000;
+/// Pause before a request is repeated.
+const RETRY_BACKOFF: Duration = Duration::from_millis(25);
+
+/// Runs a command of those named above. `None`: it is another one. For moves that continue after the reply, see [`reassignment::start`].
+pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
+    if let Some((reply, _)) = reassignment::start(command, transport) {
+        return Some(reply);
+    }
+    let outcome = match command {
+        Command::Topic(command) => with_retries(transport, |transport| run_topic_command(command, transport)),
+        Command::Config(ConfigCommand::Describe { entity, all }) => {
+            with_retries(transport, |transport| configs::describe(entity, *all, transport))
+        }
+        Command::Config(ConfigCommand::Alter { entity, set, delete }) => {
+            with_retries(transport, |transport| configs::alter(entity, set, delete, transport))
+        }
+        Command::Reassign(ReassignCommand::List) => with_retries(transport, reassignment::list),
+        Command::Elect(ElectCommand::Align) => {
+            return Some(Reply::unavailable(
+                "only a simulated world's timers can be set: `kafkarium up --sim` has one",
+            ));
+        }
+        Command::Elect(ElectCommand::Preferred { partitions }) => {
+            with_retries(transport, |transport| partitions::elect(partitions, partitions::PREFERRED, transport))
+        }
+        Command::Elect(ElectCommand::Unclean { partitions }) => {
+            with_retries(transport, |transport| partitions::elect(partitions, partitions::UNCLEAN, transport))
+        }
+        Command::Quorum(QuorumCommand::Describe) => with_retries(transport, quorum::describe),
+        Command::Group(command) => return Some(groups::run(command, transport)),
+        Command::Transaction(command) => return Some(transactions::run(command, transport)),
+        Command::Acl(command) => return Some(acls::run(command, transport)),
+        Command::User(UserCommand::Scram(command)) => return Some(scram_users::run_users(command, transport)),
+        Command::Quota(command) => return Some(quotas::run(command, transport)),
+        _ => return None,
+    };
+    Some(outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport))))
+}
+
+fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    match command {
+        TopicCommand::List { internal } => topics::list(*internal, transport),
+        TopicCommand::Describe { name } => topics::describe(name, transport),
+        TopicCommand::Create { name, partitions, replicas, assignment, config } => {
+            topics::create(name, *partitions, *replicas, assignment.as_ref(), config, transport)
+        }
+        TopicCommand::Alter { name, partitions, config } => topics::alter(name, *partitions, config, transport),
+        TopicCommand::Replicate { .. } => Err(AdminError::new("replicas are moved, not set")),
+        TopicCommand::Delete { name } => topics::delete(name, transport),
+        TopicCommand::DeleteRecords { partition, before } => partitions::delete_records(partition, *before, transport),
+    }
+}
+
+/// Why a command failed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AdminError {
+    /// The reason as text.
+    pub reason: String,
+    /// Whether a retry may succeed.
+    pub is_retriable: bool,
+    /// There was no response.
+    pub is_no_response: bool,
+    /// The broker's error code for a missing right.
+    authorization_error: Option<ErrorCode>,
+}
+
+impl AdminError {
+    fn new(reason: impl Into<String>) -> AdminError {
+        AdminError { reason: reason.into(), ..AdminError::default() }
+    }
+
+    /// An error that a retry may solve.
+    fn retriable(reason: impl Into<String>) -> AdminError {
+        AdminError { is_retriable: true, ..AdminError::new(reason) }
+    }
+
+    /// An error without a response.
+    fn no_response(reason: impl Into<String>) -> AdminError {
+        AdminError { is_no_response: true, ..AdminError::new(reason) }
+    }
+
+    /// The message for the user. For a missing right, it names the right and how to get it.
+    pub fn into_message(self, transport: &dyn Transport) -> String {
+        let missing = self.authorization_error.and_then(|error| transport.explain_denial(error, &self.reason));
+        missing.unwrap_or(self.reason)
+    }
+
+    /// An error of Kafka about a resource, with the broker's message if there is one.
+    fn from_code(what: &str, error: ErrorCode, message: Option<&StrBytes>) -> AdminError {
+        let detail = message.map(|detail| detail.to_string()).filter(|detail| !detail.is_empty());
+        let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+        let is_retriable = matches!(
+            error,
+            ErrorCode::NotController
+                | ErrorCode::LeaderNotAvailable
+                | ErrorCode::NotLeaderOrFollower
+                | ErrorCode::BrokerNotAvailable
+                | ErrorCode::NetworkException
+                | ErrorCode::CoordinatorNotAvailable
+                | ErrorCode::CoordinatorLoadInProgress
+                | ErrorCode::NotCoordinator
+        );
+        let authorization_error = rights::is_authorization_error(error).then_some(error);
+        // For a missing right the broker's message only repeats the error code.
+        let detail = if authorization_error.is_some() { String::new() } else { detail };
+        AdminError { is_retriable, authorization_error, ..AdminError::new(format!("{what}: {error}{detail}")) }
+    }
+}
+
+fn check_error(what: &str, code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::None => Ok(()),
+        error => Err(AdminError::from_code(what, error, message)),
+    }
+}
+
+/// Repeats an attempt until it succeeds, fails for good or the time is over.
+fn with_retries<T>(
+    transport: &mut dyn Transport,
+    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
+) -> Result<T, AdminError> {
+    loop {
+        match attempt(transport) {
+            Err(error) if error.is_retriable && transport.wait(RETRY_BACKOFF) => {}
+            Err(error)
+                if (error.is_retriable || error.is_no_response) && transport.retry_after_timeout(&error.reason) => {}
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Sends a request and unpacks the response.
+macro_rules! send_request {
+    ($transport:expr, $to:expr, $kind:ident, $request:expr) => {
+        match $transport.send($to, kafkarium_protocol::codec::Request::$kind($request)) {
+            Ok(kafkarium_protocol::codec::Response::$kind(response)) => Ok(response),
+            Ok(_) => Err(super::AdminError::new(concat!("the answer to ", stringify!($kind), " is of another kind"))),
+            Err(reason) => Err(super::AdminError::no_response(reason)),
+        }
+    };
+}
+use send_request;
+
+/// Metadata of one topic, or of all.
+fn metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
+    let names = topic.map(|name| vec![name.to_owned()]);
+    match transport.send(RequestTarget::Any, MetadataCache::request(names.as_deref(), false)) {
+        Ok(Response::Metadata(response)) => Ok(response),
+        Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
+        Err(reason) => Err(AdminError::no_response(reason)),
+    }
+}
+
+fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
+fn broker_id(id: m::BrokerId) -> BrokerId {
+    BrokerId(id.0)
+}
+
+fn wire_broker_id(id: BrokerId) -> m::BrokerId {
+    m::BrokerId(id.0)
+}
+
+/// `1,2,3`, or `none`.
+fn format_ids(brokers: &[m::BrokerId]) -> String {
+    if brokers.is_empty() {
+        return "none".to_owned();
+    }
+    brokers.iter().map(|id| id.0.to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// Rows under a heading, in columns.
+pub fn format_table(heading: &[&str], rows: &[Vec<String>]) -> String {
+    let width = |column: usize| {
+        rows.iter().map(|row| row[column].chars().count()).chain([heading[column].len()]).max().unwrap_or(0)
+    };
+    let widths: Vec<usize> = (0..heading.len()).map(width).collect();
+    let line = |cells: Vec<&str>| {
+        let cells: Vec<String> = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        cells.join("  ").trim_end().to_owned()
+    };
+    let heading = line(heading.to_vec());
+    let rows = rows.iter().map(|row| line(row.iter().map(String::as_str).collect()));
+    std::iter::once(heading).chain(rows).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,107 @@
+//! The credentials for logins. A login can expire, so each login requests valid credentials.
+//!
+//! Not here: the exchange with the broker (`client/login.rs`) and the source of tokens (`token.rs`).
+
+use super::token::TokenProvider;
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use kafkarium_client::sasl::{Credentials, SaslMechanism};
+use kafkarium_client::secret::Secret;
+use ring::rand::{SecureRandom, SystemRandom};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The source of the credentials for a login.
+#[derive(Debug)]
+pub enum CredentialSource {
+    /// A name and its password.
+    Password {
+        /// The name.
+        user: String,
+        password: Secret,
+        /// Whether they are a delegation token's id and HMAC.
+        is_delegation_token: bool,
+    },
+    /// Tokens that another program issues.
+    Tokens(TokenProvider),
+}
+
+/// A refused password is sent at most this often in a row: at many clusters more would lock the account.
+const LOGIN_FAILURES_MAX: u32 = 3;
+
+/// A SASL mechanism with its credentials and the count of consecutive failed logins.
+#[derive(Debug)]
+pub struct SaslAccount {
+    /// How we log in.
+    pub mechanism: SaslMechanism,
+    /// The credentials.
+    pub source: CredentialSource,
+    /// How often in a row the password was refused, on any connection, and why.
+    login_failures: Mutex<(u32, String)>,
+}
+
+impl SaslAccount {
+    /// An account that no broker has refused yet.
+    pub fn new(mechanism: SaslMechanism, source: CredentialSource) -> SaslAccount {
+        SaslAccount { mechanism, source, login_failures: Mutex::default() }
+    }
+
+    fn login_failures(&self) -> MutexGuard<'_, (u32, String)> {
+        self.login_failures.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Why there is no further attempt to log in; `None`: one is allowed.
+    pub fn lockout_reason(&self) -> Option<String> {
+        let login_failures = self.login_failures();
+        let (count, reason) = &*login_failures;
+        let is_over = *count >= LOGIN_FAILURES_MAX;
+        is_over.then(|| format!("{reason}. No further attempt is made after {count}, because accounts get locked"))
+    }
+
+    /// The credentials for a new login.
+    ///
+    /// # Errors
+    /// Why there is no token.
+    pub async fn credentials(&self) -> Result<Credentials, String> {
+        Ok(match &self.source {
+            CredentialSource::Password { user, password, is_delegation_token } => Credentials::Password {
+                user: user.clone(),
+                password: password.clone(),
+                is_delegation_token: *is_delegation_token,
+            },
+            CredentialSource::Tokens(tokens) => {
+                Credentials::Token { token: tokens.current().await?, extensions: tokens.extensions.clone() }
+            }
+        })
+    }
+
+    /// The broker refused the credentials, for this reason: the next login does not use the same token again.
+    pub async fn on_login_failure(&self, reason: &str) {
+        match &self.source {
+            CredentialSource::Tokens(tokens) => tokens.invalidate().await,
+            CredentialSource::Password { .. } => {
+                let mut login_failures = self.login_failures();
+                *login_failures = (login_failures.0 + 1, reason.to_owned());
+            }
+        }
+    }
+
+    /// The broker accepted the login.
+    pub fn on_login_success(&self) {
+        *self.login_failures() = (0, String::new());
+    }
+
+    /// The account in messages to people.
+    pub fn display_name(&self) -> String {
+        match &self.source {
+            CredentialSource::Password { user, .. } => format!("{user}, by {}", self.mechanism),
+            CredentialSource::Tokens(_) => format!("whom the token names, by {}", self.mechanism),
+        }
+    }
+}
+
+/// An unpredictable text for one exchange.
+pub fn nonce() -> String {
+    let mut bytes = [0; 24];
+    SystemRandom::new().fill(&mut bytes).expect("the system has randomness");
+    BASE64_STANDARD.encode(bytes)
+}

@@ -1,0 +1,638 @@
+//! A connection to a broker: opens it step by step, and exchanges requests and responses.
+//!
+//! Invariants: the first request is ApiVersions, then follows the login. Every later request has the newest version
+//! that both sides support. Before a session expires, the client logs in again, and sends no other request meanwhile
+//! (KIP-368).
+//!
+//! Not here: which connections exist, and timeouts.
+
+use super::account;
+use super::address::Address;
+use super::config::ConnectionConfig;
+use super::{ConnectionEvent, QueuedRequest, compat, tls};
+use bytes::{Bytes, BytesMut};
+use kafka_protocol::messages::ApiVersionsRequest;
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::consumer::validation;
+use kafkarium_client::login::{LoginError, LoginSession, SaslLogin};
+use kafkarium_client::{RequestResult, newest_version};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+/// The timeout of a connection attempt.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout of each later step: a handshake over a slow line to another continent takes a while.
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
+/// After this long without success, the next of several addresses is tried in parallel.
+const NEXT_ADDRESS_DELAY: Duration = Duration::from_secs(1);
+/// The largest response that is read, in bytes.
+const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// The slowest line for which a request gets extra time, in bytes per millisecond: a broker answers only after the request has arrived.
+const SLOWEST_BYTES_PER_MS: u64 = 50;
+/// The most extra time for that, in milliseconds: a lost connection to a broker has to be noticed.
+const SEND_GRACE_MS_MAX: u64 = 10_000;
+/// How [`tls::explain_tls_error`] begins if the other side rejects our certificate.
+const CLIENT_CERT_REJECTED: &str = "it rejects the client certificate";
+/// The key of `SaslAuthenticate`, which our own brokers do not serve.
+const SASL_AUTHENTICATE: i16 = 36;
+/// A session is renewed after this part of its lifetime (Kafka's clients do it between 85 and 95 %).
+const REAUTH_FRACTION: f64 = 0.85;
+
+/// The steps to a response from a broker, in their order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ConnectStep {
+    /// Resolve its name.
+    Resolve,
+    /// Connect to its port.
+    Connect,
+    /// Set up TLS, with the required certificates.
+    Tls,
+    /// Exchange Kafka's protocol versions.
+    ApiVersions,
+    Login,
+    /// Send requests.
+    Requests,
+}
+
+/// How a connection ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConnectErrorKind {
+    /// The other side closed the connection.
+    Closed,
+    /// The broker refused our credentials: an immediate retry would only lock the account.
+    AuthFailed,
+    /// Anything else.
+    Other,
+}
+
+/// Which step failed, and why.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConnectError {
+    pub step: ConnectStep,
+    /// What kind of end it was.
+    pub kind: ConnectErrorKind,
+    /// Why, in words, without the broker's address.
+    pub reason: String,
+}
+
+impl ConnectError {
+    fn new(step: ConnectStep, reason: impl fmt::Display) -> ConnectError {
+        ConnectError { step, kind: ConnectErrorKind::Other, reason: reason.to_string() }
+    }
+
+    fn from_io(step: ConnectStep, error: &io::Error) -> ConnectError {
+        if let Some(cause) = tls::tls_cause(error) {
+            return ConnectError::new(
+                ConnectStep::Tls,
+                tls::explain_tls_error(cause, "it").unwrap_or_else(|| cause.to_string()),
+            );
+        }
+        match error.kind() {
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
+                ConnectError { kind: ConnectErrorKind::Closed, ..ConnectError::new(step, "it closed the connection") }
+            }
+            _ => ConnectError::new(step, error),
+        }
+    }
+
+    fn from_login_error(login_error: &LoginError) -> ConnectError {
+        let kind = if matches!(login_error, LoginError::InvalidResponse(_)) {
+            ConnectErrorKind::Other
+        } else {
+            ConnectErrorKind::AuthFailed
+        };
+        ConnectError { kind, ..ConnectError::new(ConnectStep::Login, login_error) }
+    }
+
+    /// The error as a client with this access has to read it: without a client certificate, the broker cannot have rejected one. Before TLS 1.3 Java's
+    /// brokers report that all the same.
+    pub(crate) fn clarify_for(self, access: &ConnectionConfig) -> ConnectError {
+        if access.has_client_certificate || !self.reason.starts_with(CLIENT_CERT_REJECTED) {
+            return self;
+        }
+        ConnectError { reason: "it requires a client certificate: ssl.keystore.location".to_owned(), ..self }
+    }
+
+    /// The same error with another reason, if the other side closed the connection.
+    fn with_reason_if_closed(self, reason: &str) -> ConnectError {
+        if self.kind == ConnectErrorKind::Closed { ConnectError { reason: reason.to_owned(), ..self } } else { self }
+    }
+}
+
+impl fmt::Display for ConnectError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.reason)
+    }
+}
+
+/// The activity on a connection, by which a timeout distinguishes a slow response from none.
+#[derive(Debug, Default)]
+pub struct ConnectionActivity {
+    /// Bytes of responses received so far.
+    received: AtomicU64,
+    /// The moment from which silence counts, in milliseconds of the driver's clock.
+    last_activity_ms: AtomicU64,
+}
+
+impl ConnectionActivity {
+    /// Bytes received so far.
+    pub fn received(&self) -> u64 {
+        self.received.load(Ordering::Relaxed)
+    }
+
+    /// When the last byte came, or when our last request arrives at the latest, in milliseconds of the driver's clock.
+    pub fn last_activity_ms(&self) -> u64 {
+        self.last_activity_ms.load(Ordering::Relaxed)
+    }
+}
+
+/// Records the activity of a connection against the driver's clock.
+#[derive(Debug, Clone)]
+pub struct ActivityTracker {
+    /// Its activity.
+    pub activity: Arc<ConnectionActivity>,
+    /// When the clock began.
+    pub started_at: Instant,
+}
+
+impl ActivityTracker {
+    /// A tracker that no driver reads.
+    pub fn detached() -> ActivityTracker {
+        ActivityTracker { activity: Arc::default(), started_at: Instant::now() }
+    }
+
+    fn now_ms(&self) -> u64 {
+        u64::try_from(self.started_at.elapsed().as_millis()).expect("less than 584 million years")
+    }
+
+    fn record_received(&self, bytes: usize) {
+        self.activity.received.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.activity.last_activity_ms.fetch_max(self.now_ms(), Ordering::Relaxed);
+    }
+
+    fn record_sent(&self, bytes: usize) {
+        let arrives_ms = self.now_ms() + (bytes as u64 / SLOWEST_BYTES_PER_MS).min(SEND_GRACE_MS_MAX);
+        self.activity.last_activity_ms.fetch_max(arrives_ms, Ordering::Relaxed);
+    }
+}
+
+/// The versions of each API that a broker knows, by key.
+pub type SupportedVersions = BTreeMap<i16, (i16, i16)>;
+
+/// Resolves the name of a broker.
+pub async fn resolve(address: &Address) -> Result<Vec<SocketAddr>, ConnectError> {
+    let future = tokio::net::lookup_host((address.host.as_str(), address.port));
+    let found = tokio::time::timeout(STEP_TIMEOUT, future).await;
+    let found = found.map_err(|_| {
+        ConnectError::new(ConnectStep::Resolve, format!("the name lookup of {} timed out", address.host))
+    })?;
+    let found: Vec<SocketAddr> = found.map_err(|error| ConnectError::new(ConnectStep::Resolve, error))?.collect();
+    if found.is_empty() { Err(ConnectError::new(ConnectStep::Resolve, "it has no address")) } else { Ok(found) }
+}
+
+/// Connects to the first of these addresses that answers.
+pub async fn connect(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError> {
+    let stream = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(addresses)).await;
+    let stream = stream.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+    stream
+        .and_then(|stream| stream.set_nodelay(true).map(|()| stream))
+        .map_err(|error| ConnectError::new(ConnectStep::Connect, error))
+}
+
+/// A connection in both directions, encrypted or not.
+pub struct BrokerStream {
+    reader: Box<dyn AsyncRead + Send + Unpin>,
+    writer: Box<dyn AsyncWrite + Send + Unpin>,
+    tracker: ActivityTracker,
+    /// Its version of TLS and cipher suite, if it is encrypted.
+    pub encryption: Option<String>,
+}
+
+/// Limits the time of a step.
+async fn with_step_timeout<T>(step: ConnectStep, work: impl Future<Output = io::Result<T>>) -> Result<T, ConnectError> {
+    let outcome = tokio::time::timeout(STEP_TIMEOUT, work).await;
+    let silent = || ConnectError::new(step, format!("no answer within {} s", STEP_TIMEOUT.as_secs()));
+    outcome.map_err(|_| silent())?.map_err(|error| ConnectError::from_io(step, &error))
+}
+
+impl BrokerStream {
+    /// Wraps a TCP stream, with TLS if the cluster requires it.
+    pub async fn establish(
+        stream: TcpStream,
+        address: &Address,
+        access: &ConnectionConfig,
+        tracker: ActivityTracker,
+    ) -> Result<BrokerStream, ConnectError> {
+        let Some(tls) = &access.tls else {
+            let (reader, writer) = stream.into_split();
+            return Ok(BrokerStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption: None });
+        };
+        let stream = with_step_timeout(ConnectStep::Tls, tls.handshake(stream, &address.host)).await?;
+        let (_, session) = stream.get_ref();
+        let version = session.protocol_version().map(|version| format!("{version:?}").replace('_', "."));
+        let suite = session.negotiated_cipher_suite().map(|suite| format!("{:?}", suite.suite()));
+        let encryption = Some([version, suite].into_iter().flatten().collect::<Vec<_>>().join(", "));
+        let (reader, writer) = tokio::io::split(stream);
+        Ok(BrokerStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption })
+    }
+
+    /// Sends a frame and returns the response, without its length.
+    async fn exchange(&mut self, frame: &[u8]) -> io::Result<Bytes> {
+        self.writer.write_all(frame).await?;
+        self.writer.flush().await?;
+        read_frame(&mut self.reader, &self.tracker).await
+    }
+
+    /// Asks for the versions that the other side supports, in version 0, which every broker answers.
+    pub async fn fetch_versions(&mut self, client_id: &str) -> Result<SupportedVersions, ConnectError> {
+        let header = header(ApiKey::ApiVersions, 0, 0, client_id);
+        let request = Request::ApiVersions(ApiVersionsRequest::default());
+        let frame = codec::encode_request(&header, &request)
+            .map_err(|error| ConnectError::new(ConnectStep::ApiVersions, error))?;
+        let result = with_step_timeout(ConnectStep::ApiVersions, self.exchange(&frame.to_bytes())).await;
+        let frame = match self.encryption {
+            Some(_) => result?,
+            // As servers do that expect TLS.
+            None => result.map_err(|failure| {
+                failure.with_reason_if_closed("it closed the connection at our first word: it may speak TLS there")
+            })?,
+        };
+        match codec::decode_response(ApiKey::ApiVersions, 0, frame) {
+            Ok((_, Response::ApiVersions(response))) => {
+                let versions: SupportedVersions =
+                    response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect();
+                match versions.contains_key(&ApiKey::Metadata.key()) {
+                    true => Ok(versions),
+                    false => Err(ConnectError::new(
+                        ConnectStep::ApiVersions,
+                        "it serves no clients: this seems to be a controller's port",
+                    )),
+                }
+            }
+            Ok(_) => Err(ConnectError::new(ConnectStep::ApiVersions, "no ApiVersions")),
+            Err(error) => Err(ConnectError::new(ConnectStep::ApiVersions, error)),
+        }
+    }
+
+    /// Logs in, if the cluster requires it.
+    pub async fn login(
+        &mut self,
+        access: &ConnectionConfig,
+        versions: &SupportedVersions,
+    ) -> Result<Option<LoginSession>, ConnectError> {
+        let Some(mut login) = begin_login(access, versions).await? else { return Ok(None) };
+        for number in 0.. {
+            let frame = with_step_timeout(ConnectStep::Login, self.exchange(&login.request(number))).await?;
+            match login.on_response(frame) {
+                Ok(None) => {}
+                Ok(session) => {
+                    access.account.iter().for_each(|account| account.on_login_success());
+                    return Ok(session);
+                }
+                Err(login_error) => return Err(on_login_error(access, &login_error).await),
+            }
+        }
+        unreachable!("an exchange has an end")
+    }
+}
+
+/// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
+pub async fn prefetch_token(access: &ConnectionConfig) -> Result<(), ConnectError> {
+    let Some(account) = &access.account else { return Ok(()) };
+    account.credentials().await.map(drop).map_err(|reason| ConnectError::new(ConnectStep::Login, reason))
+}
+
+async fn begin_login(
+    access: &ConnectionConfig,
+    versions: &SupportedVersions,
+) -> Result<Option<SaslLogin>, ConnectError> {
+    let Some(account) = &access.account else { return Ok(None) };
+    if let Some(reason) = account.lockout_reason() {
+        return Err(ConnectError {
+            kind: ConnectErrorKind::AuthFailed,
+            ..ConnectError::new(ConnectStep::Login, reason)
+        });
+    }
+    let credentials = account.credentials().await.map_err(|reason| ConnectError::new(ConnectStep::Login, reason))?;
+    let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
+    let login = SaslLogin::new(account.mechanism, &credentials, &account::nonce(), &access.client_id, newest);
+    login.map(Some).map_err(|login_error| ConnectError::from_login_error(&login_error))
+}
+
+async fn on_login_error(access: &ConnectionConfig, login_error: &LoginError) -> ConnectError {
+    let failure = ConnectError::from_login_error(login_error);
+    if let Some(account) = access.account.as_ref().filter(|_| failure.kind == ConnectErrorKind::AuthFailed) {
+        account.on_login_failure(&failure.reason).await;
+    }
+    failure
+}
+
+fn header(api: ApiKey, version: i16, correlation_id: i32, client_id: &str) -> RequestHeader {
+    RequestHeader { api, version, correlation_id, client_id: Some(client_id.to_owned()), client_host: None }
+}
+
+/// What to do with the response to a request.
+enum PendingResponse {
+    /// Give it to the machine. An API, its version, and a name that an older version does not repeat.
+    Request(u64, ApiKey, i16, Option<StrBytes>),
+    /// Continue the renewal of the login.
+    Login(oneshot::Sender<Bytes>),
+}
+
+/// Requests that wait for their response on a connection, in order of correlation id.
+type InFlightRequests = Arc<Mutex<BTreeMap<i32, PendingResponse>>>;
+
+fn register_pending(in_flight: &InFlightRequests, correlation_id: i32, pending: PendingResponse) {
+    in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
+}
+
+/// A connection to a broker after all steps.
+pub(super) struct OpenConnection {
+    broker_stream: BrokerStream,
+    versions: SupportedVersions,
+    session: Option<LoginSession>,
+}
+
+/// Takes all steps to a broker.
+async fn open(
+    address: &Address,
+    access: &ConnectionConfig,
+    tracker: ActivityTracker,
+) -> Result<OpenConnection, ConnectError> {
+    let addresses = resolve(address).await?;
+    prefetch_token(access).await?;
+    let stream = connect(&addresses).await?;
+    let mut broker_stream = BrokerStream::establish(stream, address, access, tracker)
+        .await
+        .map_err(|failure| failure.clarify_for(access))?;
+    let versions =
+        broker_stream.fetch_versions(&access.client_id).await.map_err(|failure| failure.clarify_for(access))?;
+    let session = broker_stream.login(access, &versions).await?;
+    Ok(OpenConnection { broker_stream, versions, session })
+}
+
+impl OpenConnection {
+    /// The versions of an API that the broker knows.
+    pub(super) fn versions_of(&self, key: i16) -> Option<(i16, i16)> {
+        self.versions.get(&key).copied()
+    }
+
+    /// Sends a frame and returns the response, without its length.
+    pub(super) async fn exchange(&mut self, frame: &[u8]) -> Result<Bytes, ConnectError> {
+        with_step_timeout(ConnectStep::Requests, self.broker_stream.exchange(frame)).await
+    }
+}
+
+/// Connects to the first of these addresses that accepts us. While one is silent, the next is tried in parallel. If all fail, returns the first error.
+pub(super) async fn open_first(
+    addresses: Vec<Address>,
+    access: &Arc<ConnectionConfig>,
+    tracker: &ActivityTracker,
+) -> (Address, Result<OpenConnection, ConnectError>) {
+    let mut left = addresses.into_iter();
+    let mut attempts = JoinSet::new();
+    let mut first_error: Option<(Address, ConnectError)> = None;
+    loop {
+        let next = left.next();
+        let is_last = next.is_none();
+        if let Some(address) = next {
+            let (access, tracker) = (Arc::clone(access), tracker.clone());
+            attempts.spawn(async move {
+                let outcome = open(&address, &access, tracker).await;
+                (address, outcome)
+            });
+        }
+        let ended = match is_last {
+            true => attempts.join_next().await,
+            false => match tokio::time::timeout(NEXT_ADDRESS_DELAY, attempts.join_next()).await {
+                Ok(ended) => ended,
+                Err(_) => continue,
+            },
+        };
+        match ended {
+            Some(Ok((address, Err(failure)))) if failure.kind != ConnectErrorKind::AuthFailed => {
+                first_error.get_or_insert((address, failure));
+            }
+            Some(Ok(ended)) => return ended,
+            Some(Err(broken)) => std::panic::resume_unwind(broken.into_panic()),
+            None => {
+                let (address, failure) = first_error.expect("there is an address, and every attempt has failed");
+                return (address, Err(failure));
+            }
+        }
+    }
+}
+
+/// Exchanges requests and responses until one side closes the connection.
+pub(super) async fn run_connection(
+    connection: OpenConnection,
+    access: &ConnectionConfig,
+    requests: mpsc::UnboundedReceiver<QueuedRequest>,
+    events: &mpsc::UnboundedSender<ConnectionEvent>,
+    tracker: ActivityTracker,
+) -> Result<(), ConnectError> {
+    // Only responses after the setup count as received.
+    tracker.activity.received.store(0, Ordering::Relaxed);
+    let in_flight = InFlightRequests::default();
+    let OpenConnection { broker_stream: BrokerStream { reader, writer, .. }, versions, session } = connection;
+    let request_writer = RequestWriter {
+        writer,
+        access,
+        versions,
+        in_flight: &in_flight,
+        events,
+        tracker: &tracker,
+        correlation_id: 0,
+        reauth_at: reauth_deadline(session),
+    };
+    let mut response_count = 0;
+    let outcome = tokio::select! {
+        result = request_writer.run(requests) => result,
+        result = read_responses(reader, &in_flight, events, &tracker, &mut response_count) => result,
+    };
+    match response_count == 0 && access.account.is_none() {
+        // Without a login, a listener that requires one answers only ApiVersions.
+        true => outcome.map_err(|failure| {
+            failure.with_reason_if_closed("it closed the connection before it answered: it may want a login")
+        }),
+        false => outcome,
+    }
+}
+
+fn reauth_deadline(session: Option<LoginSession>) -> Option<Instant> {
+    let lifetime = Duration::from_millis(session?.lifetime_ms?);
+    Some(Instant::now() + lifetime.mul_f64(REAUTH_FRACTION))
+}
+
+/// The sending half of a connection.
+struct RequestWriter<'a> {
+    writer: Box<dyn AsyncWrite + Send + Unpin>,
+    access: &'a ConnectionConfig,
+    versions: SupportedVersions,
+    in_flight: &'a InFlightRequests,
+    events: &'a mpsc::UnboundedSender<ConnectionEvent>,
+    tracker: &'a ActivityTracker,
+    /// The last correlation id.
+    correlation_id: i32,
+    /// From here on the session is renewed before the next request.
+    reauth_at: Option<Instant>,
+}
+
+impl RequestWriter<'_> {
+    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<QueuedRequest>) -> Result<(), ConnectError> {
+        while let Some(queued) = requests.recv().await {
+            if self.reauth_at.is_some_and(|at| Instant::now() >= at) {
+                self.reauthenticate().await?;
+            }
+            self.send(queued).await.map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))?;
+        }
+        // An orderly shutdown: the last request arrives before it.
+        self.writer.shutdown().await.map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))
+    }
+
+    async fn send(&mut self, queued: QueuedRequest) -> io::Result<()> {
+        let api = queued.request.api();
+        let version = self.versions.get(&api.key()).and_then(|&(min, max)| {
+            let version = max.min(newest_version(api));
+            (version >= min.max(api.min_version())).then_some(version)
+        });
+        let encoded = match version {
+            Some(version) => {
+                self.correlation_id = self.correlation_id.wrapping_add(1);
+                let header = header(api, version, self.correlation_id, &self.access.client_id);
+                let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
+                let request = older.as_ref().unwrap_or(&queued.request);
+                let frame = codec::encode_request(&header, request).map_err(|error| error.to_string());
+                frame.map(|frame| (version, name, frame))
+            }
+            None => Err(format!("the cluster does not serve {} in a version that we know", api.name())),
+        };
+        match encoded {
+            Ok((version, name, frame)) => {
+                if queued.expects_response {
+                    register_pending(
+                        self.in_flight,
+                        self.correlation_id,
+                        PendingResponse::Request(queued.call, api, version, name),
+                    );
+                }
+                self.tracker.record_sent(frame.chunks.iter().map(Bytes::len).sum());
+                for piece in &frame.chunks {
+                    self.writer.write_all(piece).await?;
+                }
+                self.writer.flush().await?;
+            }
+            Err(reason) => {
+                let result = match &queued.request {
+                    // Consumers continue without it.
+                    Request::OffsetForLeaderEpoch(request) => {
+                        RequestResult::Response(Box::new(validation::unsupported_response(request)))
+                    }
+                    _ => RequestResult::Failed(reason),
+                };
+                let _ = self.events.send(ConnectionEvent::Completed { call: queued.call, result });
+            }
+        }
+        Ok(())
+    }
+
+    /// Logs in again. Responses to earlier requests may still arrive meanwhile.
+    async fn reauthenticate(&mut self) -> Result<(), ConnectError> {
+        let Some(mut login) = begin_login(self.access, &self.versions).await? else { return Ok(()) };
+        loop {
+            self.correlation_id = self.correlation_id.wrapping_add(1);
+            let (sender, receiver) = oneshot::channel();
+            register_pending(self.in_flight, self.correlation_id, PendingResponse::Login(sender));
+            let future = async {
+                self.writer.write_all(&login.request(self.correlation_id)).await?;
+                self.writer.flush().await?;
+                receiver.await.map_err(|_| io::ErrorKind::UnexpectedEof.into())
+            };
+            // No timeout here: a broker may hold an earlier response for minutes.
+            let frame = future.await.map_err(|error| ConnectError::from_io(ConnectStep::Login, &error))?;
+            match login.on_response(frame) {
+                Ok(None) => {}
+                Ok(session) => {
+                    self.reauth_at = reauth_deadline(session);
+                    return Ok(());
+                }
+                Err(login_error) => return Err(on_login_error(self.access, &login_error).await),
+            }
+        }
+    }
+}
+
+async fn read_responses(
+    mut reader: Box<dyn AsyncRead + Send + Unpin>,
+    in_flight: &InFlightRequests,
+    events: &mpsc::UnboundedSender<ConnectionEvent>,
+    tracker: &ActivityTracker,
+    response_count: &mut u64,
+) -> Result<(), ConnectError> {
+    let broken = |reason: &str| ConnectError::new(ConnectStep::Requests, reason);
+    loop {
+        let frame = read_frame(&mut reader, tracker)
+            .await
+            .map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))?;
+        let id = codec::response_correlation_id(&frame).ok_or_else(|| broken("an answer that is cut short"))?;
+        let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
+        let (call, api, version, name) = match pending {
+            Some(PendingResponse::Request(call, api, version, name)) => (call, api, version, name),
+            Some(PendingResponse::Login(login)) => {
+                let _ = login.send(frame);
+                continue;
+            }
+            None => return Err(broken("an answer to no question")),
+        };
+        *response_count += 1;
+        let result = match codec::decode_response(api, version, frame) {
+            Ok((_, response)) => RequestResult::Response(Box::new(match name {
+                Some(name) => compat::upgrade_response(response, name),
+                None => response,
+            })),
+            Err(error) => RequestResult::Failed(error.to_string()),
+        };
+        if events.send(ConnectionEvent::Completed { call, result }).is_err() {
+            return Ok(());
+        }
+    }
+}
+
+/// The next frame, without its length.
+async fn read_frame(reader: &mut (impl AsyncRead + Unpin), tracker: &ActivityTracker) -> io::Result<Bytes> {
+    let mut prefix = [0; 4];
+    reader.read_exact(&mut prefix).await?;
+    tracker.record_received(prefix.len());
+    let length = match prefix {
+        // The first bytes of a TLS alert, and of a web server's response.
+        [0x15, 3, ..] => {
+            return Err(io::Error::other("it speaks TLS there: security.protocol=SSL, or SASL_SSL with a login"));
+        }
+        [b'H', b'T', b'T', b'P'] => return Err(io::Error::other("it is a web server")),
+        prefix => usize::try_from(i32::from_be_bytes(prefix)).map_err(|_| io::ErrorKind::InvalidData)?,
+    };
+    if length > RESPONSE_BYTES_MAX {
+        return Err(io::Error::other(format!("a response of {length} bytes")));
+    }
+    let mut frame = BytesMut::with_capacity(length);
+    let mut rest = reader.take(length as u64);
+    while frame.len() < length {
+        match rest.read_buf(&mut frame).await? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            bytes => tracker.record_received(bytes),
+        }
+    }
+    Ok(frame.freeze())
+}

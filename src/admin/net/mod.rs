@@ -1,0 +1,370 @@
+//! The only code that opens client connections. It drives the machines of `client/` over TCP, with TLS and a login if the cluster needs them. The
+//! command line, the demo workload, the console's forms and the ledger use it.
+//!
+//! There is one connection per broker, and another one to a group's coordinator. If a request times out, its connection is closed, because a broker
+//! that is cut off sends no error. A response that arrives slowly does not time out. At the start, an address that does not answer delays the others
+//! by one second.
+
+pub mod account;
+pub mod address;
+pub mod blocking;
+mod compat;
+pub mod config;
+pub mod connection;
+pub mod http;
+pub mod tls;
+pub mod token;
+mod token_output;
+pub mod x509;
+
+use address::Address;
+use config::ConnectionConfig;
+use connection::{ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionActivity};
+use kafkarium_client::address_rotation::AddressRotation;
+use kafkarium_client::{Client, OutgoingRequest, RequestResult, RequestTarget};
+use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+/// How long the last requests may take to be written before the connections close.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The pause after a broker refused our credentials: accounts are locked after a few wrong passwords.
+const AUTH_FAILURE_BACKOFF: Duration = Duration::from_secs(10);
+
+/// The target of a call: a broker, or one of the addresses from the configuration.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Destination {
+    Broker(BrokerId),
+    Coordinator(BrokerId),
+    Bootstrap(usize),
+}
+
+/// A message from a connection to the driver.
+enum ConnectionEvent {
+    Completed {
+        call: u64,
+        result: RequestResult,
+    },
+    /// `was_open`: requests may have been sent on it.
+    Closed {
+        destination: Destination,
+        connection_id: u64,
+        reason: String,
+        is_auth_failure: bool,
+        was_open: bool,
+    },
+}
+
+/// A call for a connection's task.
+struct QueuedRequest {
+    call: u64,
+    request: Request,
+    expects_response: bool,
+}
+
+struct Connection {
+    connection_id: u64,
+    requests: mpsc::UnboundedSender<QueuedRequest>,
+    in_flight: VecDeque<u64>,
+    task: tokio::task::JoinHandle<()>,
+    activity: Arc<ConnectionActivity>,
+}
+
+/// The timeout of a call.
+struct Deadline {
+    at: Instant,
+    /// How long a broker may be silent.
+    timeout: Duration,
+    destination: Destination,
+}
+
+/// Runs a client state machine against a cluster over TCP.
+pub struct ClientDriver<M> {
+    pub client: M,
+    config: Arc<ConnectionConfig>,
+    addresses: BTreeMap<BrokerId, Address>,
+    connections: BTreeMap<Destination, Connection>,
+    deadlines: BTreeMap<u64, Deadline>,
+    started_at: Instant,
+    rotation: AddressRotation,
+    last_connection_id: u64,
+    event_receiver: mpsc::UnboundedReceiver<ConnectionEvent>,
+    event_sender: mpsc::UnboundedSender<ConnectionEvent>,
+    last_failure: Option<String>,
+    /// The connection that failed last was never open.
+    was_unreachable: bool,
+    /// No request is sent before this moment, and why.
+    auth_backoff: Option<(Instant, String)>,
+    /// Bytes that came on connections that have ended.
+    received_bytes: u64,
+}
+
+impl<M: Client> ClientDriver<M> {
+    /// A driver for a cluster with plain text, such as our own: `HOST:PORT`, several separated by commas. With an invalid address, every
+    /// request fails.
+    pub fn new(client: M, bootstrap: &str, client_id: &str) -> ClientDriver<M> {
+        let access = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
+            ConnectionConfig::from_addresses(vec![Address { host: bootstrap.to_owned(), port: 0 }], client_id)
+        });
+        ClientDriver::open(client, access)
+    }
+
+    /// A driver for a cluster with this access. It does not connect yet.
+    pub fn open(client: M, access: ConnectionConfig) -> ClientDriver<M> {
+        let (event_sender, event) = mpsc::unbounded_channel();
+        ClientDriver {
+            client,
+            config: Arc::new(access),
+            addresses: BTreeMap::new(),
+            connections: BTreeMap::new(),
+            deadlines: BTreeMap::new(),
+            started_at: Instant::now(),
+            rotation: AddressRotation::default(),
+            last_connection_id: 0,
+            event_receiver: event,
+            event_sender,
+            last_failure: None,
+            was_unreachable: false,
+            auth_backoff: None,
+            received_bytes: 0,
+        }
+    }
+
+    /// The access to the cluster.
+    pub fn config(&self) -> &ConnectionConfig {
+        &self.config
+    }
+
+    /// The machine's clock, in milliseconds.
+    pub fn now_ms(&self) -> u64 {
+        u64::try_from(self.started_at.elapsed().as_millis()).expect("less than 584 million years")
+    }
+
+    /// Bytes received from brokers, including those of incomplete responses.
+    pub fn received_bytes(&self) -> u64 {
+        self.received_bytes + self.connections.values().map(|connection| connection.activity.received()).sum::<u64>()
+    }
+
+    /// Whether a broker has refused our credentials.
+    pub fn is_auth_failed(&self) -> bool {
+        self.auth_backoff.is_some()
+    }
+
+    /// Whether the connection that failed last was never open, so that no broker received its requests.
+    pub fn was_unreachable(&self) -> bool {
+        self.was_unreachable
+    }
+
+    /// Why the last connection failed, for error messages.
+    pub fn last_failure(&self) -> Option<&str> {
+        self.last_failure.as_deref()
+    }
+
+    /// Runs the machine, then waits for a response, the machine's next timer or `limit`. The future is cancel-safe: no response is
+    /// lost.
+    pub async fn step(&mut self, limit: Duration) {
+        let now_ms = self.now_ms();
+        let output = self.client.poll(now_ms);
+        for (broker, host, port) in output.addresses {
+            self.addresses.insert(broker, Address { host, port });
+        }
+        let called = !output.requests.is_empty();
+        let mut has_failed = false;
+        for call in output.requests {
+            has_failed |= !self.dispatch(call);
+        }
+        if has_failed {
+            // The machine can continue with the error at once.
+            return tokio::task::yield_now().await;
+        }
+        let mut until = Instant::now() + limit;
+        if let Some(at_ms) = output.wake_at_ms {
+            until = until.min(self.started_at + Duration::from_millis(at_ms.max(now_ms + u64::from(!called))));
+        }
+        if let Some(deadline) = self.deadlines.values().map(|deadline| deadline.at).min() {
+            until = until.min(deadline);
+        }
+        if let Ok(Some(event)) = tokio::time::timeout_at(until, self.event_receiver.recv()).await {
+            self.handle_event(event);
+            while let Ok(event) = self.event_receiver.try_recv() {
+                self.handle_event(event);
+            }
+        }
+        self.expire_requests();
+    }
+
+    /// Closes each connection once its requests are written, or after a few seconds: requests without a response would be lost otherwise.
+    pub async fn finish(&mut self) {
+        let until = Instant::now() + WRITE_TIMEOUT;
+        for connection in std::mem::take(&mut self.connections).into_values() {
+            drop(connection.requests);
+            let task = connection.task.abort_handle();
+            if tokio::time::timeout_at(until, connection.task).await.is_err() {
+                task.abort();
+            }
+        }
+    }
+
+    fn resolve_target(&mut self, to: RequestTarget) -> Destination {
+        match to {
+            RequestTarget::Broker(broker) => Destination::Broker(broker),
+            RequestTarget::Coordinator(broker) => Destination::Coordinator(broker),
+            RequestTarget::Any => {
+                let given = self.config.addresses.len();
+                let index = self.rotation.next_index(given + self.addresses.len());
+                let known = index.checked_sub(given).and_then(|index| self.addresses.keys().nth(index));
+                known.map_or(Destination::Bootstrap(index), |broker| Destination::Broker(*broker))
+            }
+        }
+    }
+
+    /// Sends a call. False if it has failed at once.
+    fn dispatch(&mut self, call: OutgoingRequest) -> bool {
+        self.was_unreachable = false;
+        if let Some((_, reason)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
+            let reason = reason.clone();
+            self.fail(call.id, reason);
+            return false;
+        }
+        if self.config.is_read_only && config::is_mutating(&call.request) {
+            let api = call.request.api().name();
+            self.fail(
+                call.id,
+                format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent"),
+            );
+            return false;
+        }
+        let destination = self.resolve_target(call.to);
+        if !self.connections.contains_key(&destination) {
+            let addresses: Vec<Address> = match &destination {
+                Destination::Broker(broker) | Destination::Coordinator(broker) => {
+                    self.addresses.get(broker).cloned().into_iter().collect()
+                }
+                Destination::Bootstrap(first) => {
+                    let given = self.config.addresses.iter();
+                    given.clone().skip(*first).chain(given.take(*first)).cloned().collect()
+                }
+            };
+            if addresses.is_empty() {
+                self.fail(call.id, format!("the address of {destination:?} is not known"));
+                return false;
+            }
+            self.connect(destination.clone(), addresses);
+        }
+        let connection = self.connections.get_mut(&destination).expect("just opened");
+        if call.expects_response {
+            connection.in_flight.push_back(call.id);
+            let timeout = Duration::from_millis(call.timeout_ms);
+            self.deadlines.insert(call.id, Deadline { at: Instant::now() + timeout, timeout, destination });
+        }
+        let queued = QueuedRequest { call: call.id, request: call.request, expects_response: call.expects_response };
+        // A connection that has just closed reports this in its own message.
+        let _ = connection.requests.send(queued);
+        true
+    }
+
+    fn connect(&mut self, destination: Destination, addresses: Vec<Address>) {
+        self.last_connection_id += 1;
+        let connection_id = self.last_connection_id;
+        let (requests, receiver) = mpsc::unbounded_channel();
+        let (event_sender, access, at) = (self.event_sender.clone(), Arc::clone(&self.config), destination.clone());
+        let tracker = ActivityTracker { activity: Arc::default(), started_at: self.started_at };
+        let activity = Arc::clone(&tracker.activity);
+        let task = tokio::spawn(async move {
+            let (address, opened) = connection::open_first(addresses, &access, &tracker).await;
+            let ended = match opened {
+                Ok(opened) => connection::run_connection(opened, &access, receiver, &event_sender, tracker).await,
+                Err(error) => Err(error),
+            };
+            let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectStep::Requests);
+            let (reason, is_auth_failure) = match ended {
+                Ok(()) => (format!("{address}: the connection has ended"), false),
+                Err(error) => (format!("{address}: {error}"), error.kind == ConnectErrorKind::AuthFailed),
+            };
+            let _ = event_sender.send(ConnectionEvent::Closed {
+                destination: at,
+                connection_id,
+                reason,
+                is_auth_failure,
+                was_open,
+            });
+        });
+        self.connections
+            .insert(destination, Connection { connection_id, requests, in_flight: VecDeque::new(), task, activity });
+    }
+
+    fn handle_event(&mut self, event: ConnectionEvent) {
+        match event {
+            ConnectionEvent::Completed { call, result } => {
+                self.auth_backoff = None;
+                if let Some(Deadline { destination, .. }) = self.deadlines.remove(&call) {
+                    if let Some(connection) = self.connections.get_mut(&destination) {
+                        connection.in_flight.retain(|waiting| *waiting != call);
+                    }
+                    let now_ms = self.now_ms();
+                    self.client.on_result(now_ms, call, result);
+                }
+            }
+            ConnectionEvent::Closed { destination, connection_id, reason, is_auth_failure, was_open } => {
+                if is_auth_failure {
+                    self.auth_backoff = Some((Instant::now() + AUTH_FAILURE_BACKOFF, reason.clone()));
+                }
+                if self
+                    .connections
+                    .get(&destination)
+                    .is_some_and(|connection| connection.connection_id == connection_id)
+                {
+                    self.was_unreachable = !was_open;
+                    self.close(&destination, reason);
+                }
+            }
+        }
+    }
+
+    fn close(&mut self, destination: &Destination, reason: String) {
+        let Some(connection) = self.connections.remove(destination) else { return };
+        connection.task.abort();
+        self.received_bytes += connection.activity.received();
+        self.rotation.on_connection_closed();
+        for call in connection.in_flight {
+            self.fail(call, reason.clone());
+        }
+        self.last_failure = Some(reason);
+    }
+
+    fn fail(&mut self, call: u64, reason: String) {
+        self.deadlines.remove(&call);
+        let now_ms = self.now_ms();
+        self.client.on_result(now_ms, call, RequestResult::Failed(reason));
+    }
+
+    fn expire_requests(&mut self) {
+        let now = Instant::now();
+        let mut late = Vec::new();
+        for deadline in self.deadlines.values_mut().filter(|deadline| deadline.at <= now) {
+            let last_activity_ms = self
+                .connections
+                .get(&deadline.destination)
+                .map_or(0, |connection| connection.activity.last_activity_ms());
+            deadline.at = self.started_at + Duration::from_millis(last_activity_ms) + deadline.timeout;
+            if deadline.at <= now {
+                late.push(deadline.destination.clone());
+            }
+        }
+        for destination in late {
+            self.close(&destination, "no answer in time".to_owned());
+        }
+    }
+}
+
+impl<M> Drop for ClientDriver<M> {
+    fn drop(&mut self) {
+        for connection in self.connections.values() {
+            connection.task.abort();
+        }
+    }
+}

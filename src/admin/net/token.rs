@@ -1,0 +1,251 @@
+//! Tokens for OAUTHBEARER: from a file that another program renews, from a command, from the endpoint of an identity
+//! provider, or without a signature for tests.
+//!
+//! Invariants: a token is replaced after four fifths of its lifetime, so that no login starts with a token that is
+//! about to expire. Connections that need a token at the same time share one request. No error contains a token, a
+//! secret or the output of the command.
+//!
+//! Not here: the content of a token, which the brokers check.
+
+use super::http;
+use super::token_output::{self, ParsedToken};
+use base64::Engine as _;
+use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use kafkarium_client::secret::Secret;
+use rustls::pki_types::CertificateDer;
+use serde_json::{Map, Value};
+use std::fmt;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+/// The timeout of a command, which may ask a service on another continent.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+/// The timeout of an endpoint (`sasl.login.read.timeout.ms` has no default; librdkafka waits 10 s).
+const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a token without an expiry is used.
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
+
+/// The endpoint of an identity provider, which issues tokens for a client (`client_credentials` of OAuth 2).
+pub struct TokenEndpoint {
+    pub url: String,
+    /// The client's id there.
+    pub client_id: String,
+    pub client_secret: Secret,
+    /// The scope of the token.
+    pub scope: Option<String>,
+    /// Whether id and secret are URL-encoded in the header (RFC 6749, 2.3.1). Kafka's clients do this only with
+    /// `sasl.oauthbearer.header.urlencode`.
+    pub is_url_encoded: bool,
+    /// The trusted authorities; `None`: those of the system.
+    pub trusted: Option<Vec<CertificateDer<'static>>>,
+}
+
+impl fmt::Debug for TokenEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Endpoint").field("client_id", &self.client_id).finish_non_exhaustive()
+    }
+}
+
+/// The content of a token without a signature (KIP-255). Only brokers without an identity provider accept it.
+pub struct UnsecuredToken {
+    /// Its claims, except the times.
+    pub claims: Map<String, Value>,
+    /// How long it is valid, in seconds.
+    pub lifetime_s: u32,
+}
+
+impl UnsecuredToken {
+    /// A JWT that is valid from now on.
+    fn issue(&self) -> Secret {
+        let now_s = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+        let mut claims = Value::Object(self.claims.clone());
+        (claims["iat"], claims["exp"]) = (now_s.into(), (now_s + u64::from(self.lifetime_s)).into());
+        let [header, claims] =
+            [r#"{"alg":"none"}"#, &claims.to_string()].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part));
+        Secret::from(format!("{header}.{claims}."))
+    }
+}
+
+/// The source of tokens.
+pub enum TokenSource {
+    /// A file that contains one.
+    File(PathBuf),
+    /// A command that prints one, run by a shell.
+    Command(String),
+    /// An endpoint that issues one.
+    TokenEndpoint(Arc<TokenEndpoint>),
+    /// This program writes one without a signature.
+    Unsecured(UnsecuredToken),
+}
+
+impl fmt::Debug for TokenSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            TokenSource::File(path) => f.debug_tuple("File").field(path).finish(),
+            // One of its arguments may be a secret.
+            TokenSource::Command(_) => f.write_str("Command"),
+            TokenSource::TokenEndpoint(endpoint) => endpoint.fmt(f),
+            TokenSource::Unsecured(_) => f.write_str("Unsecured"),
+        }
+    }
+}
+
+/// Fetches OAUTHBEARER tokens from a source, and caches each until shortly before it expires.
+#[derive(Debug)]
+pub struct TokenProvider {
+    source: TokenSource,
+    /// The SASL extensions for brokers, by name.
+    pub extensions: Vec<(String, String)>,
+    /// Whether they are for Google's managed Kafka, and their account, if it is configured.
+    pub google: Option<Option<String>>,
+    cached: Mutex<Option<CachedToken>>,
+}
+
+/// A token, and how long it is used.
+#[derive(Debug, Clone)]
+struct CachedToken {
+    text: Secret,
+    until: Instant,
+}
+
+impl TokenProvider {
+    /// Tokens from this source. The first one is fetched later.
+    pub fn new(source: TokenSource, extensions: Vec<(String, String)>) -> TokenProvider {
+        TokenProvider { source, extensions, google: None, cached: Mutex::new(None) }
+    }
+
+    /// A valid token.
+    ///
+    /// # Errors
+    /// Why there is none.
+    pub async fn current(&self) -> Result<Secret, String> {
+        let mut cached = self.cached.lock().await;
+        if let Some(token) = cached.as_ref().filter(|token| Instant::now() < token.until) {
+            return Ok(token.text.clone());
+        }
+        let output = match &self.source {
+            TokenSource::File(path) => {
+                let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
+                // The program that renews the file knows when.
+                let token = token_output::parse_token(&text).ok_or(format!("{} holds no token", path.display()))?;
+                return Ok(self.adapt_for_cluster(token)?.token);
+            }
+            TokenSource::Unsecured(token) => return Ok(token.issue()),
+            TokenSource::Command(command) => run_token_command(command).await?,
+            TokenSource::TokenEndpoint(endpoint) => {
+                let endpoint = Arc::clone(endpoint);
+                let result = tokio::task::spawn_blocking(move || request_token(&endpoint)).await;
+                result.map_err(|_| "the token endpoint was not asked to the end".to_owned())??
+            }
+        };
+        let token = token_output::parse_token(&output).ok_or_else(|| match &self.source {
+            TokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
+            _ => "the command for the token printed none".to_owned(),
+        })?;
+        let ParsedToken { token: text, lifetime, .. } = self.adapt_for_cluster(token)?;
+        let until = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
+        *cached = Some(CachedToken { text: text.clone(), until });
+        Ok(text)
+    }
+
+    /// A token in the form that the cluster accepts.
+    fn adapt_for_cluster(&self, token: ParsedToken) -> Result<ParsedToken, String> {
+        match &self.google {
+            Some(account) => token.for_google(account.as_deref()),
+            None => Ok(token),
+        }
+    }
+
+    /// Discards the current token, so that the next login gets another one.
+    pub async fn invalidate(&self) {
+        *self.cached.lock().await = None;
+    }
+}
+
+async fn run_token_command(command: &str) -> Result<String, String> {
+    let mut shell = tokio::process::Command::new("sh");
+    shell.args(["-c", command]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+    let output = match tokio::time::timeout(COMMAND_TIMEOUT, shell.output()).await {
+        Ok(output) => output.map_err(|error| format!("the command for the token did not start: {error}"))?,
+        Err(_) => return Err(format!("the command for the token took more than {} s", COMMAND_TIMEOUT.as_secs())),
+    };
+    if !output.status.success() {
+        return Err(format!("the command for the token failed ({}): run it by hand to see why", output.status));
+    }
+    String::from_utf8(output.stdout).map_err(|_| "the command for the token printed no text".to_owned())
+}
+
+/// Requests a token, as Kafka's clients do (KIP-768): the client's id and secret in the header, the rest as a form.
+fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
+    let agent = http::agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
+    let shown = |text: &str| if endpoint.is_url_encoded { form_encoded(text) } else { text.to_owned() };
+    let account = [shown(&endpoint.client_id), shown(endpoint.client_secret.reveal())].join(":");
+    let account = BASE64_STANDARD.encode(account);
+    let mut form = vec![("grant_type", "client_credentials")];
+    form.extend(endpoint.scope.as_deref().map(|scope| ("scope", scope)));
+    let response = agent
+        .post(&endpoint.url)
+        .header("Authorization", format!("Basic {account}"))
+        .header("Accept", "application/json")
+        .send_form(form);
+    let mut response = response.map_err(|error| format!("the token endpoint: {error}"))?;
+    let text = response.body_mut().read_to_string().map_err(|error| format!("the token endpoint: {error}"))?;
+    if response.status().is_success() {
+        return Ok(text);
+    }
+    // The error code (RFC 6749, 5.2); any other part of the response may repeat a secret.
+    let output: Option<Value> = serde_json::from_str(&text).ok();
+    let output = output.as_ref().and_then(|output| output["error"].as_str()).map(|error| format!(": {error}"));
+    Err(format!("the token endpoint refuses ({}){}", response.status().as_u16(), output.unwrap_or_default()))
+}
+
+/// Text in the encoding of forms (`application/x-www-form-urlencoded`).
+fn form_encoded(text: &str) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    for byte in text.bytes() {
+        match byte {
+            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'.' | b'-' | b'*' | b'_' => encoded.push(char::from(byte)),
+            b' ' => encoded.push('+'),
+            byte => encoded.push_str(&format!("%{byte:02X}")),
+        }
+    }
+    encoded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_is_encoded_as_in_a_form() {
+        assert_eq!(form_encoded("shop:a b/ü*"), "shop%3Aa+b%2F%C3%BC*");
+    }
+
+    #[tokio::test]
+    async fn a_command_runs_once_while_its_token_is_good() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let runs = folder.path().join("runs");
+        let command = format!("echo run >> {}; echo token", runs.display());
+        let tokens = TokenProvider::new(TokenSource::Command(command), Vec::new());
+        for _ in 0..3 {
+            assert_eq!(tokens.current().await.expect("a token").reveal(), "token");
+        }
+        assert_eq!(std::fs::read_to_string(&runs).expect("it ran"), "run\n");
+        tokens.invalidate().await;
+        tokens.current().await.expect("a token");
+        assert_eq!(std::fs::read_to_string(&runs).expect("it ran"), "run\nrun\n");
+    }
+
+    #[tokio::test]
+    async fn what_a_command_prints_is_in_no_error() {
+        let tokens =
+            TokenProvider::new(TokenSource::Command("echo hunter2; echo hunter2 >&2; exit 3".to_owned()), Vec::new());
+        let error = tokens.current().await.expect_err("it failed");
+        assert!(error.contains("exit status: 3") && !error.contains("hunter2"), "{error}");
+        assert!(!format!("{tokens:?}").contains("hunter2"), "{tokens:?}");
+    }
+}

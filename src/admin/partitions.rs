@@ -1,0 +1,190 @@
+//! Reassignments, elections and `topic delete-records`.
+//!
+//! Invariant: the first error is returned with the name of its partition. Completed changes of other partitions stay.
+//!
+//! Not here: the placement of replicas and its output (`reassignment`).
+
+use super::{AdminError, TIMEOUT_MS, Transport, check_error, pluralize, send_request, wire_broker_id};
+use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
+use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
+use kafka_protocol::messages::list_partition_reassignments_response::OngoingTopicReassignment;
+use kafka_protocol::messages::{
+    AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
+};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_command::values::join_ids;
+use kafkarium_command::{PartitionArg, Reply};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Kafka's `ElectionType`.
+pub(super) const PREFERRED: i8 = 0;
+pub(super) const UNCLEAN: i8 = 1;
+
+fn by_topic(partitions: &[PartitionArg]) -> BTreeMap<&str, Vec<i32>> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for partition in partitions {
+        topics.entry(&partition.topic).or_default().push(partition.partition);
+    }
+    topics
+}
+
+fn join_names(partitions: &[PartitionArg]) -> String {
+    partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+fn json_names(partitions: &[PartitionArg]) -> Vec<String> {
+    partitions.iter().map(ToString::to_string).collect()
+}
+
+/// Partitions that the cluster refuses to move, and why.
+pub(super) type RejectedMoves = BTreeMap<PartitionArg, String>;
+
+/// The same in a sentence; `None` without any.
+pub(super) fn rejection_summary(refused: &RejectedMoves) -> Option<String> {
+    let reason = refused.values().next()?;
+    Some(match refused.len() {
+        1 => format!("Refused: {reason}."),
+        number => format!("{} are refused, one of them: {reason}.", pluralize(number, "partition")),
+    })
+}
+
+/// Begins to move each partition to these brokers, or cancels its move if there are none. Returns the refused
+/// partitions.
+///
+/// # Errors
+/// If none begins to move.
+pub(super) fn alter_reassignments(
+    moves: &[(&PartitionArg, Option<&[BrokerId]>)],
+    transport: &mut dyn Transport,
+) -> Result<RejectedMoves, AdminError> {
+    let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
+    for (partition, to) in moves {
+        let replicas = to.map(|to| to.iter().copied().map(wire_broker_id).collect());
+        let part = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(replicas);
+        topics.entry(&partition.topic).or_default().push(part);
+    }
+    let topics = topics
+        .into_iter()
+        .map(|(name, parts)| ReassignableTopic::default().with_name(topic_name(name)).with_partitions(parts));
+    let request =
+        AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
+    let response = send_request!(transport, RequestTarget::Any, AlterPartitionReassignments, request)?;
+    check_error("reassign", response.error_code, response.error_message.as_ref())?;
+    let (mut refused, mut first) = (RejectedMoves::new(), None);
+    for topic in &response.responses {
+        for part in &topic.partitions {
+            let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            if let Err(error) = check_error(&partition.to_string(), part.error_code, part.error_message.as_ref()) {
+                refused.insert(partition, error.reason.clone());
+                first.get_or_insert(error);
+            }
+        }
+    }
+    match first {
+        Some(error) if refused.len() == moves.len() => Err(error),
+        _ => Ok(refused),
+    }
+}
+
+/// Begins moves to `to`; without it, cancels moves.
+pub(super) fn reassign(
+    partitions: &[PartitionArg],
+    to: Option<&Vec<BrokerId>>,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let moves: Vec<_> = partitions.iter().map(|partition| (partition, to.map(Vec::as_slice))).collect();
+    let refused = alter_reassignments(&moves, transport)?;
+    let started: Vec<PartitionArg> = partitions.iter().filter(|one| !refused.contains_key(one)).cloned().collect();
+    let message = match to {
+        Some(to) => format!("{}: moving to {}.", join_names(&started), join_ids(to)),
+        None => format!("{}: called off.", join_names(&started)),
+    };
+    if let Some(rejection_summary) = rejection_summary(&refused) {
+        return Ok(Reply::failed(format!("{message} {rejection_summary}")));
+    }
+    let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
+    Ok(Reply::with_data(message, json!({"partitions": json_names(partitions), "to": to})))
+}
+
+/// The moves in progress.
+pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingTopicReassignment>, AdminError> {
+    let request = ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
+    let response = send_request!(transport, RequestTarget::Any, ListPartitionReassignments, request)?;
+    check_error("reassign list", response.error_code, response.error_message.as_ref())?;
+    Ok(response.topics)
+}
+
+/// The partitions that move.
+pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSet<PartitionArg>, AdminError> {
+    let topics = list_reassignments(transport)?.into_iter();
+    let named = topics.flat_map(|topic| {
+        let name = topic.name.0.to_string();
+        let partition = move |number| PartitionArg { topic: name.clone(), partition: number };
+        topic.partitions.into_iter().map(move |part| partition(part.partition_index))
+    });
+    Ok(named.collect())
+}
+
+/// Elects leaders; no partitions means all.
+pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let topics = by_topic(partitions)
+        .into_iter()
+        .map(|(name, numbers)| TopicPartitions::default().with_topic(topic_name(name)).with_partitions(numbers));
+    let topics: Vec<_> = topics.collect();
+    let request = ElectLeadersRequest::default()
+        .with_election_type(kind)
+        .with_timeout_ms(TIMEOUT_MS)
+        .with_topic_partitions((!topics.is_empty()).then_some(topics));
+    let response = send_request!(transport, RequestTarget::Any, ElectLeaders, request)?;
+    check_error("elect", response.error_code, None)?;
+    let (mut elected, mut unchanged) = (Vec::new(), 0_usize);
+    for topic in &response.replica_election_results {
+        for part in &topic.partition_result {
+            let name = format!("{}-{}", topic.topic.0, part.partition_id);
+            if ErrorCode::from_code(part.error_code) == ErrorCode::ElectionNotNeeded {
+                unchanged += 1;
+                continue;
+            }
+            check_error(&name, part.error_code, part.error_message.as_ref())?;
+            elected.push(name);
+        }
+    }
+    let message = match elected.len() {
+        0 => "no election was needed".to_owned(),
+        number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
+        number => format!("{} have new leaders.", pluralize(number, "partition")),
+    };
+    Ok(Reply::with_data(message, json!({"elected": elected, "unchanged": unchanged})))
+}
+
+pub(super) fn delete_records(
+    partition: &PartitionArg,
+    before: Option<i64>,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let topic = super::topics::find(&partition.topic, transport)?;
+    let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
+    let leader = match found {
+        Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),
+        Some(_) => return Err(AdminError::from_code(&partition.to_string(), ErrorCode::LeaderNotAvailable, None)),
+        None => return Err(AdminError::new(format!("there is no partition {partition}"))),
+    };
+    // −1 is the high watermark.
+    let part =
+        DeleteRecordsPartition::default().with_partition_index(partition.partition).with_offset(before.unwrap_or(-1));
+    let topic = DeleteRecordsTopic::default().with_name(topic_name(&partition.topic)).with_partitions(vec![part]);
+    let request = DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let response = send_request!(transport, RequestTarget::Broker(leader), DeleteRecords, request)?;
+    let mut start = -1;
+    for part in response.topics.iter().flat_map(|topic| &topic.partitions) {
+        check_error(&partition.to_string(), part.error_code, None)?;
+        start = part.low_watermark;
+    }
+    let data = json!({"partition": partition.to_string(), "log_start_offset": start});
+    Ok(Reply::with_data(format!("{partition} begins at offset {start} now."), data))
+}

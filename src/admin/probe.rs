@@ -1,0 +1,293 @@
+//! `clusters test`: tests the connection to a cluster step by step.
+//!
+//! The steps are name, port, TLS, login, version and rights, then every broker at its advertised address, because
+//! clients connect there after the first response. A wrong advertised address is the most common error.
+//!
+//! Invariants: nothing changes. A refused login is not repeated. No output contains a secret.
+//!
+//! Not here: the output format.
+
+use super::Transport;
+use super::net::address::Address;
+use super::net::config::ConnectionConfig;
+use super::net::connection::{
+    ActivityTracker, BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, connect, prefetch_token, resolve,
+};
+use super::tcp_transport::TcpTransport;
+use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use serde::Serialize;
+use std::io;
+use tokio::time::Instant;
+
+/// The result of one step.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ProbeResult {
+    pub step: &'static str,
+    /// The broker of this step; `None`: the cluster.
+    pub broker: Option<String>,
+    /// Whether the step succeeded.
+    pub ok: bool,
+    /// The result, or what failed and why.
+    pub text: String,
+}
+
+/// The first release with each level of `metadata.version` (`MetadataVersion`).
+const RELEASES: [(i16, &str); 14] = [
+    (1, "3.0"),
+    (2, "3.1"),
+    (3, "3.2"),
+    (4, "3.3"),
+    (8, "3.4"),
+    (9, "3.5"),
+    (12, "3.6"),
+    (15, "3.7"),
+    (20, "3.8"),
+    (21, "3.9"),
+    (22, "4.0"),
+    (26, "4.1"),
+    (28, "4.2"),
+    (30, "4.3"),
+];
+/// The first level of the newest release that is known here.
+const NEWEST: (i16, &str) = (31, "4.4 or newer");
+
+/// The operations that a cluster may allow (`AclOperation`), by their bits.
+const OPERATIONS: [(u32, &str); 8] = [
+    (5, "create"),
+    (7, "alter"),
+    (8, "describe"),
+    (9, "cluster action"),
+    (10, "describe configs"),
+    (11, "alter configs"),
+    (12, "idempotent write"),
+    (3, "read"),
+];
+
+/// Tries all steps, up to the first that makes the others impossible.
+///
+/// # Errors
+/// If no step is possible: the system has no sockets left.
+pub fn run(access: &ConnectionConfig) -> io::Result<Vec<ProbeResult>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let mut findings = Vec::new();
+    let mut is_reached = false;
+    for address in &access.addresses {
+        let (found, cause) = runtime.block_on(probe_broker(address, access));
+        is_reached |= cause.is_none();
+        findings.extend(found);
+        if cause == Some(ConnectErrorKind::AuthFailed) {
+            return Ok(findings);
+        }
+    }
+    runtime.shutdown_background();
+    if is_reached {
+        probe_cluster(access, &mut findings)?;
+    }
+    Ok(findings)
+}
+
+/// The steps to one broker, and the error if they did not succeed.
+async fn probe_broker(address: &Address, access: &ConnectionConfig) -> (Vec<ProbeResult>, Option<ConnectErrorKind>) {
+    let mut findings = Vec::new();
+    let ended = run_steps(address, access, &mut findings).await.err().map(|error| error.clarify_for(access));
+    let cause = ended.as_ref().map(|error| error.kind);
+    if let Some(ConnectError { step, reason, .. }) = ended {
+        findings.push(finding(step_name(step), address, false, reason));
+    }
+    (findings, cause)
+}
+
+fn step_name(step: ConnectStep) -> &'static str {
+    match step {
+        ConnectStep::Resolve => "name",
+        ConnectStep::Connect => "port",
+        ConnectStep::Tls => "TLS",
+        ConnectStep::ApiVersions | ConnectStep::Requests => "version",
+        ConnectStep::Login => "login",
+    }
+}
+
+fn finding(step: &'static str, address: &Address, ok: bool, text: String) -> ProbeResult {
+    ProbeResult { step, broker: Some(address.to_string()), ok, text }
+}
+
+async fn run_steps(
+    address: &Address,
+    access: &ConnectionConfig,
+    findings: &mut Vec<ProbeResult>,
+) -> Result<(), ConnectError> {
+    let mut done = |step, text| findings.push(finding(step_name(step), address, true, text));
+    let found = resolve(address).await?;
+    let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
+    done(ConnectStep::Resolve, format!("{} is {listed}", address.host));
+    // The login reports an error, after the steps that work.
+    let _ = prefetch_token(access).await;
+    let began = Instant::now();
+    let stream = connect(&found).await?;
+    done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, began.elapsed().as_millis()));
+    let mut line = BrokerStream::establish(stream, address, access, ActivityTracker::detached()).await?;
+    done(
+        ConnectStep::Tls,
+        match &line.encryption {
+            Some(encryption) if access.is_insecure() => {
+                format!("{encryption}; the certificate was not checked")
+            }
+            Some(encryption) => format!("{encryption}; its certificate is good"),
+            None => "off: everything is sent in plain text".to_owned(),
+        },
+    );
+    let versions = line.fetch_versions(&access.client_id).await?;
+    let session = line.login(access, &versions).await?;
+    let ends = session
+        .and_then(|session| session.lifetime_ms)
+        .map(|ms| format!("; it is good for {} s, and renewed before", ms / 1_000));
+    done(
+        ConnectStep::Login,
+        match &access.account {
+            Some(account) => format!("{}{}", account.display_name(), ends.unwrap_or_default()),
+            None => "not asked for".to_owned(),
+        },
+    );
+    Ok(())
+}
+
+/// What the cluster reports: its version, our rights, its brokers.
+fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> io::Result<()> {
+    let mut transport = TcpTransport::open(access.clone())?;
+    let mut record = |step, outcome: Result<String, String>| {
+        let ok = outcome.is_ok();
+        let text = outcome.unwrap_or_else(|reason| reason);
+        findings.push(ProbeResult { step, broker: None, ok, text });
+        ok
+    };
+    let outcome = transport.send(RequestTarget::Any, MetadataCache::request(None, false));
+    let (brokers, topics) = match outcome {
+        Ok(Response::Metadata(metadata)) => {
+            (MetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
+        }
+        Ok(_) => (Vec::new(), Vec::new()),
+        Err(reason) => {
+            // A listener that requires a login closes a connection without one.
+            record(if access.account.is_none() { "login" } else { "rights" }, Err(reason));
+            return Ok(());
+        }
+    };
+    record("version", probe_version(&mut transport));
+    let hidden = topics.iter().filter(|topic| topic.error_code != 0).count();
+    let visible = topics.len() - hidden;
+    record("rights", probe_rights(&mut transport).map(|rights| format!("{rights}; {visible} topics are seen")));
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let found = runtime.block_on(async {
+        let mut tries = tokio::task::JoinSet::new();
+        for (broker, host, port) in brokers {
+            let (access, address) = (access.clone(), Address { host, port });
+            tries.spawn(async move {
+                let (found, _) = probe_broker(&address, &access).await;
+                let failed = found.into_iter().find(|finding| !finding.ok);
+                (broker, address, failed)
+            });
+        }
+        tries.join_all().await
+    });
+    runtime.shutdown_background();
+    let failed: Vec<String> = found
+        .iter()
+        .filter_map(|(broker, address, failed)| {
+            let ProbeResult { step, text, .. } = failed.as_ref()?;
+            Some(format!("broker {broker} advertises {address}, and there {step} fails: {text}"))
+        })
+        .collect();
+    record(
+        "brokers",
+        match failed.as_slice() {
+            [] => Ok(format!("all {} answer at their advertised addresses", found.len())),
+            failed => Err(failed.join("; ")),
+        },
+    );
+    Ok(())
+}
+
+fn probe_version(transport: &mut TcpTransport) -> Result<String, String> {
+    // Brokers reject a request without a client name (KIP-511).
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("kafkarium"))
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+    let Response::ApiVersions(response) = transport.send(RequestTarget::Any, Request::ApiVersions(request))? else {
+        return Err("no ApiVersions".to_owned());
+    };
+    let error = ErrorCode::from_code(response.error_code);
+    if !error.is_none() {
+        return Err(format!("it does not report its API versions: {error}"));
+    }
+    let served = |api: ApiKey| {
+        let range = response.api_keys.iter().find(|served| served.api_key == api.key());
+        range.is_some_and(|range| range.max_version >= api.min_version() && range.min_version <= api.max_version())
+    };
+    let needed = [ApiKey::Metadata, ApiKey::ListOffsets, ApiKey::Fetch, ApiKey::Produce];
+    if let Some(missing) = needed.into_iter().find(|api| !served(*api)) {
+        return Err(format!("it has no version of {} in common with us: it is too old or too new", missing.name()));
+    }
+    let level = response.finalized_features.iter().find(|feature| &*feature.name == "metadata.version");
+    let level = level.map(|feature| feature.max_version_level).filter(|level| *level > 0);
+    Ok(match level {
+        Some(level) => format!("Kafka {} (metadata.version {level})", release_name(level)),
+        None => format!("it serves {} APIs and does not report its release", response.api_keys.len()),
+    })
+}
+
+fn release_name(level: i16) -> &'static str {
+    let mut known = RELEASES.iter().chain([&NEWEST]).rev();
+    known.find(|(first, _)| *first <= level).map_or("before 3.0", |(_, release_name)| release_name)
+}
+
+fn probe_rights(transport: &mut TcpTransport) -> Result<String, String> {
+    let request =
+        DescribeClusterRequest::default().with_include_cluster_authorized_operations(true).with_endpoint_type(1);
+    let response = match transport.send(RequestTarget::Any, Request::DescribeCluster(request)) {
+        Ok(Response::DescribeCluster(response)) => response,
+        // Before 2.8, and some services.
+        _ => return Ok("it does not report our rights".to_owned()),
+    };
+    Ok(match u32::try_from(response.cluster_authorized_operations) {
+        Err(_) => "it does not report our rights".to_owned(),
+        Ok(bits) => {
+            let may = OPERATIONS.iter().filter(|(bit, _)| bits & (1 << bit) != 0).map(|(_, name)| *name);
+            match may.collect::<Vec<_>>().join(", ") {
+                may if may.is_empty() => {
+                    "nothing of the cluster as a whole: the ACL `Describe` on `Cluster` shows more".to_owned()
+                }
+                may => format!("of the cluster as a whole: {may}"),
+            }
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_level_is_of_a_release() {
+        for (level, known) in
+            [(0, "before 3.0"), (7, "3.3"), (14, "3.6"), (21, "3.9"), (27, "4.1"), (40, "4.4 or newer")]
+        {
+            assert_eq!(release_name(level), known, "{level}");
+        }
+    }
+
+    #[test]
+    fn a_closed_port_is_the_step_that_fails() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("bound");
+        let address = listener.local_addr().expect("an address").to_string();
+        drop(listener);
+        let findings = run(&ConnectionConfig::plaintext(&address, "test").expect("an address")).expect("it tries");
+        let record: Vec<(&str, bool)> = findings.iter().map(|finding| (finding.step, finding.ok)).collect();
+        assert_eq!(record, [("name", true), ("port", false)], "{findings:?}");
+    }
+}

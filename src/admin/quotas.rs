@@ -1,0 +1,91 @@
+//! `quota list`, `quota set` and `quota remove`: quotas of users, clients and addresses.
+//!
+//! Not here: how brokers apply them (`engine/quota`).
+
+use super::{AdminError, Transport, check_error, format_table, send_request, text, with_retries};
+use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use kafka_protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_command::access::{QuotaJson, QuotaTarget};
+use kafkarium_command::values::Setting;
+use kafkarium_command::{QuotaCommand, Reply};
+use serde_json::json;
+
+fn target(quota: &QuotaJson) -> QuotaTarget {
+    QuotaTarget { user: quota.user.clone(), client: quota.client_id.clone(), ip: quota.ip.clone() }
+}
+
+pub fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
+    let outcome = with_retries(transport, |transport| match command {
+        QuotaCommand::List => list(transport),
+        QuotaCommand::Set { whose: target, quotas } => {
+            let quota = |setting: &Setting| (setting.key.clone(), setting.value.parse().ok());
+            alter_quotas(target, &quotas.iter().map(quota).collect::<Vec<_>>(), transport)
+        }
+        QuotaCommand::Remove { whose: target, keys } => {
+            alter_quotas(target, &keys.iter().map(|key| (key.clone(), None)).collect::<Vec<_>>(), transport)
+        }
+    });
+    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+}
+
+fn quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {
+    let request = DescribeClientQuotasRequest::default();
+    let response = send_request!(transport, RequestTarget::Any, DescribeClientQuotas, request)?;
+    check_error("quotas", response.error_code, response.error_message.as_ref())?;
+    let mut found = Vec::new();
+    for entry in response.entries.iter().flatten() {
+        let name = |kind: &str| {
+            let part = entry.entity.iter().find(|part| part.entity_type.as_str() == kind)?;
+            Some(part.entity_name.as_ref().map(ToString::to_string).unwrap_or_default())
+        };
+        let target = QuotaTarget { user: name("user"), client: name("client-id"), ip: name("ip") };
+        let quota = |key: &StrBytes, value: f64| {
+            let QuotaTarget { user, client, ip } = target.clone();
+            QuotaJson { user, client_id: client, ip, key: key.to_string(), value }
+        };
+        found.extend(entry.values.iter().map(|value| quota(&value.key, value.value)));
+    }
+    found.sort_by_key(|quota| (target(quota), quota.key.clone()));
+    Ok(found)
+}
+
+fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let known = quotas(transport)?;
+    let row = |one: &QuotaJson| vec![target(one).to_string(), one.key.clone(), one.value.to_string()];
+    let text = match known.as_slice() {
+        [] => "no quotas".to_owned(),
+        known => format_table(&["WHOSE", "QUOTA", "VALUE"], &known.iter().map(row).collect::<Vec<_>>()),
+    };
+    Ok(Reply::with_data(text, json!(known)))
+}
+
+/// Sets quotas, and removes those without a value.
+fn alter_quotas(
+    target: &QuotaTarget,
+    quotas: &[(String, Option<f64>)],
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let part = |(kind, name): (&str, &String)| {
+        let name = Some(name).filter(|name| !name.is_empty()).map(|name| text(name));
+        EntityData::default().with_entity_type(text(kind)).with_entity_name(name)
+    };
+    let op = |(key, value): &(String, Option<f64>)| {
+        OpData::default().with_key(text(key)).with_value(value.unwrap_or_default()).with_remove(value.is_none())
+    };
+    let entry = EntryData::default().with_entity(target.entity_parts().map(part).collect());
+    let entry = entry.with_ops(quotas.iter().map(op).collect());
+    let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
+    let response = send_request!(transport, RequestTarget::Any, AlterClientQuotas, request)?;
+    for entry in &response.entries {
+        check_error(&target.to_string(), entry.error_code, entry.error_message.as_ref())?;
+    }
+    let render = |(key, value): &(String, Option<f64>)| match value {
+        Some(value) => format!("{key} = {value}"),
+        None => format!("no {key}"),
+    };
+    let text = format!("{target}: {}.", quotas.iter().map(render).collect::<Vec<_>>().join(", "));
+    let data = json!({ "text": text });
+    Ok(Reply::with_data(text, data))
+}

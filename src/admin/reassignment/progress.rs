@@ -1,0 +1,188 @@
+//! `reassign list`: the moves in progress, the copied data, and the remaining time.
+//!
+//! Invariants: the progress of a replica is the size of its log as its broker reports it (DescribeLogDirs). The
+//! remaining time is measured, never assumed.
+//!
+//! Not here: moving partitions.
+
+use super::super::{AdminError, Transport, format_ids, partitions, pluralize, topics};
+use super::throttle;
+use kafka_protocol::messages::DescribeLogDirsRequest;
+use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_command::placement::format_bytes;
+use kafkarium_command::{PartitionArg, Reply};
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// How long the growth of new replicas is measured.
+const MEASUREMENT_WINDOW: Duration = Duration::from_secs(1);
+
+/// After this long, a mover has started its next batch.
+pub(super) const BATCH_GAP: Duration = Duration::from_millis(2_500);
+
+/// Replicas: a broker and a partition.
+type ReplicaSet = BTreeSet<(BrokerId, PartitionArg)>;
+
+/// The size of replicas on their brokers, in bytes. Those that no broker reports are left out.
+pub(super) fn replica_sizes(
+    copies: &ReplicaSet,
+    transport: &mut dyn Transport,
+) -> BTreeMap<(BrokerId, PartitionArg), u64> {
+    let mut of_broker: BTreeMap<BrokerId, BTreeMap<&str, Vec<i32>>> = BTreeMap::new();
+    for (broker, partition) in copies {
+        of_broker.entry(*broker).or_default().entry(&partition.topic).or_default().push(partition.partition);
+    }
+    let mut found = BTreeMap::new();
+    for (broker, topics) in of_broker {
+        let topics = topics.into_iter().map(|(name, numbers)| {
+            DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(numbers)
+        });
+        let request = DescribeLogDirsRequest::default().with_topics(Some(topics.collect()));
+        let result = transport.send(RequestTarget::Broker(broker), Request::DescribeLogDirs(request));
+        let Ok(Response::DescribeLogDirs(response)) = result else { continue };
+        for topic in response.results.iter().flat_map(|dir| &dir.topics) {
+            for log in topic.partitions.iter().filter(|log| !log.is_future_key) {
+                let partition = PartitionArg { topic: topic.name.0.to_string(), partition: log.partition_index };
+                found.extend(u64::try_from(log.partition_size).ok().map(|size| ((broker, partition), size)));
+            }
+        }
+    }
+    found
+}
+
+/// A partition that moves.
+struct OngoingMove {
+    partition: PartitionArg,
+    replicas: String,
+    fields: Value,
+    adding: Vec<BrokerId>,
+    leader: Option<BrokerId>,
+}
+
+impl OngoingMove {
+    /// The bytes in its new replicas, now and at the end; `None` if that is unknown.
+    fn copied_bytes(&self, sizes: &BTreeMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
+        let size = |broker: BrokerId| sizes.get(&(broker, self.partition.clone())).copied();
+        let total_bytes = size(self.leader?)?;
+        let copied: u64 = self.adding.iter().map(|broker| size(*broker).unwrap_or(0).min(total_bytes)).sum();
+        Some((copied, total_bytes.saturating_mul(self.adding.len() as u64)))
+    }
+}
+
+fn ongoing_moves(transport: &mut dyn Transport) -> Result<Vec<OngoingMove>, AdminError> {
+    let mut all = Vec::new();
+    for topic in &partitions::list_reassignments(transport)? {
+        for part in &topic.partitions {
+            let partition = PartitionArg { topic: topic.name.0.to_string(), partition: part.partition_index };
+            let list = |ids: &[kafka_protocol::messages::BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
+            let (adding, removing) = (format_ids(&part.adding_replicas), format_ids(&part.removing_replicas));
+            all.push(OngoingMove {
+                replicas: format!("replicas {} · adding {adding} · removing {removing}", format_ids(&part.replicas)),
+                fields: json!({
+                    "partition": partition.to_string(),
+                    "replicas": list(&part.replicas),
+                    "adding": list(&part.adding_replicas),
+                    "removing": list(&part.removing_replicas),
+                }),
+                adding: part.adding_replicas.iter().map(|id| BrokerId(id.0)).collect(),
+                leader: None,
+                partition,
+            });
+        }
+    }
+    let names: BTreeSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
+    if !names.is_empty() {
+        let leaders = topics::leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
+        all.iter_mut().for_each(|moving| moving.leader = leaders.get(&moving.partition).copied());
+    }
+    Ok(all)
+}
+
+/// The reply without moves. Any throttles are leftovers.
+fn idle_reply(left: &throttle::ExistingThrottles, transport: &mut dyn Transport) -> Reply {
+    let text = match () {
+        () if left.is_empty() => "no reassignment in progress".to_owned(),
+        () if !transport.may_change() => {
+            "no reassignment in progress; throttles of earlier reassignments are still set".to_owned()
+        }
+        () => match throttle::remove(left, transport) {
+            Ok(()) => "no reassignment in progress; throttles of earlier reassignments are removed".to_owned(),
+            Err(error) => {
+                format!(
+                    "no reassignment in progress; throttles of earlier reassignments cannot be removed: {}",
+                    error.reason
+                )
+            }
+        },
+    };
+    Reply::with_data(text, json!([]))
+}
+
+/// Lists the moves in progress.
+pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let mut all = ongoing_moves(transport)?;
+    if all.is_empty() {
+        // Without the right to read settings, the moves are still listed.
+        let left = throttle::find(transport).unwrap_or_default();
+        // With `--batch`, nothing moves for a moment between two batches.
+        if !left.is_empty() && transport.wait(BATCH_GAP) {
+            all = ongoing_moves(transport)?;
+        }
+        if all.is_empty() {
+            return Ok(idle_reply(&left, transport));
+        }
+    }
+    let copies = all.iter().flat_map(|moving| {
+        moving.adding.iter().copied().chain(moving.leader).map(|broker| (broker, moving.partition.clone()))
+    });
+    let copies: ReplicaSet = copies.collect();
+    let total = |sizes: &BTreeMap<_, _>| {
+        let copied = all.iter().filter_map(|moving| moving.copied_bytes(sizes));
+        copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
+    };
+    let before = replica_sizes(&copies, transport);
+    let now = if total(&before).1 > 0 && transport.wait(MEASUREMENT_WINDOW) {
+        replica_sizes(&copies, transport)
+    } else {
+        before.clone()
+    };
+    let ((was, _), (copied, total_bytes)) = (total(&before), total(&now));
+    let (left, rate) = (total_bytes.saturating_sub(copied), copied.saturating_sub(was));
+    let left_ms = (rate > 0).then(|| left.saturating_mul(1_000) / rate);
+    let (mut lines, mut data) = (Vec::new(), Vec::new());
+    let running = throttle::running_brokers(transport)?;
+    for moving in &all {
+        let known = moving.copied_bytes(&now);
+        let shown = known.map(|(copied, total_bytes)| {
+            format!(" · {} of {} copied", format_bytes(copied), format_bytes(total_bytes))
+        });
+        let waits = match moving.adding.iter().find(|broker| !running.contains(broker)) {
+            _ if moving.leader.is_none() => " · waits for a leader".to_owned(),
+            Some(absent) => format!(" · waits for broker {absent}, which does not run"),
+            None => String::new(),
+        };
+        lines.push(format!("{} · {}{}{waits}", moving.partition, moving.replicas, shown.unwrap_or_default()));
+        let mut fields = moving.fields.clone();
+        fields["bytes"] = json!(known.map(|(_, total_bytes)| total_bytes));
+        fields["bytes_left"] = json!(known.map(|(copied, total_bytes)| total_bytes - copied));
+        data.push(fields);
+    }
+    if total_bytes > 0 {
+        let estimate = left_ms.map(|left_ms| {
+            format!(
+                " · {}/s · about {} left",
+                format_bytes(rate),
+                format_duration(left_ms.div_ceil(1_000).max(1) * 1_000)
+            )
+        });
+        let (moving, estimate) = (pluralize(all.len(), "partition"), estimate.unwrap_or_default());
+        lines.push(format!("{moving} · {} of {} to copy{estimate}", format_bytes(left), format_bytes(total_bytes)));
+    }
+    Ok(Reply::with_data(lines.join("\n"), Value::Array(data)))
+}

@@ -1,0 +1,424 @@
+//! The steps that follow after a command has started to move partitions: starts the next moves when others end, elects
+//! preferred leaders, and removes throttles when no partition moves.
+//!
+//! Invariants: the state can be derived from the cluster and the plan, so nothing is lost if this process ends. A
+//! cancelled move does not start again, and if all moves in progress were cancelled, no others start.
+//!
+//! Not here: threads and clocks, which the caller provides.
+
+use super::super::partitions::{self, RejectedMoves};
+use super::super::runner::{AdminOperation, OperationRunner};
+use super::super::{AdminError, Transport, topics};
+use super::throttle::{self, AppliedThrottles, ThrottledMove};
+use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_command::PartitionArg;
+use kafkarium_command::placement::ReassignmentPlan;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+
+/// Pause between two checks, in milliseconds.
+const POLL_INTERVAL_MS: u64 = 1_000;
+/// After this many checks without moves, throttles of others count as leftovers: a tool that sets throttles starts its moves right after.
+const IDLE_POLLS: u32 = 5;
+/// The same after a cancellation: between two batches one check can find no moves.
+const IDLE_POLLS_AFTER_CANCEL: u32 = 2;
+/// This many checks in a row may fail.
+const FAILURES_MAX: u32 = 60;
+/// The timeout of one check, in milliseconds.
+const POLL_TIMEOUT_MS: u64 = 20_000;
+
+/// The state of a move.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum MoveState {
+    Pending,
+    InProgress,
+    /// It ended with other replicas, or the broker's metadata is not up to date yet.
+    Unconfirmed,
+    Done,
+    Cancelled,
+    /// Its topic was deleted.
+    TopicDeleted,
+    /// The cluster refuses it.
+    Rejected,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ReassignmentOutcome {
+    /// Everything has moved.
+    Done,
+    /// Somebody cancelled it.
+    Cancelled,
+    /// Why it cannot continue.
+    Failed(String),
+}
+
+/// The progress of the moves.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct ReassignmentProgress {
+    /// Partitions with their new replicas.
+    pub done: usize,
+    /// Partitions that move now.
+    pub moving: usize,
+    /// All partitions, without those whose move was cancelled or whose topic was deleted.
+    pub total: usize,
+}
+
+impl fmt::Display for ReassignmentProgress {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ReassignmentProgress { done, moving, total } = self;
+        write!(f, "{done} of {total} moved")?;
+        if *moving > 0 { write!(f, ", {moving} under way") } else { Ok(()) }
+    }
+}
+
+/// Drives a reassignment plan: starts each batch of moves, elects preferred leaders and removes the throttles at the
+/// end.
+#[derive(Debug, Clone)]
+pub struct Reassigner {
+    plan: Arc<ReassignmentPlan>,
+    states: Vec<MoveState>,
+    /// How many checks have to find no moves before throttles are removed; `None`: they are not its own.
+    idle_polls_required: Option<u32>,
+    idle_polls: u32,
+    others_move: bool,
+    failures: u32,
+    /// The moves that the cluster refuses, and why.
+    rejected: RejectedMoves,
+    throttled: Option<AppliedThrottles>,
+    /// Whether it has removed throttles that an earlier move had left.
+    removed_stale_throttles: bool,
+    /// The result; `None`: it has more to do.
+    pub outcome: Option<ReassignmentOutcome>,
+}
+
+/// Whether two lists hold the same brokers.
+fn same_brokers(one: &[BrokerId], other: &[BrokerId]) -> bool {
+    one.len() == other.len() && one.iter().all(|broker| other.contains(broker))
+}
+
+impl Reassigner {
+    /// A mover that has not started any move.
+    pub fn new(plan: &ReassignmentPlan) -> Reassigner {
+        // If only leaders change, there is no copying to throttle.
+        let plan =
+            ReassignmentPlan { throttle: plan.throttle.filter(|_| plan.new_replica_count() > 0), ..plan.clone() };
+        let idle_polls_required = plan.throttle.map(|_| 0);
+        Reassigner {
+            states: vec![MoveState::Pending; plan.moves.len()],
+            plan: Arc::new(plan),
+            idle_polls_required,
+            idle_polls: 0,
+            others_move: false,
+            failures: 0,
+            rejected: RejectedMoves::new(),
+            throttled: None,
+            removed_stale_throttles: false,
+            outcome: None,
+        }
+    }
+
+    /// A mover without moves: it waits until all current moves have ended, and removes the throttles.
+    pub fn cleanup_only() -> Reassigner {
+        let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch: 1, obstacles: Vec::new() };
+        Reassigner { idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL), ..Reassigner::new(&nothing) }
+    }
+
+    /// The same for a process that does not know whether others are about to start moves.
+    pub fn watch_only() -> Reassigner {
+        Reassigner { idle_polls_required: Some(IDLE_POLLS), ..Reassigner::cleanup_only() }
+    }
+
+    pub fn progress(&self) -> ReassignmentProgress {
+        let count =
+            |states_wanted: &[MoveState]| self.states.iter().filter(|state| states_wanted.contains(state)).count();
+        ReassignmentProgress {
+            done: count(&[MoveState::Done]),
+            moving: count(&[MoveState::InProgress, MoveState::Unconfirmed]),
+            total: self.states.len() - count(&[MoveState::Cancelled, MoveState::TopicDeleted]),
+        }
+    }
+
+    /// The refused moves, in a sentence.
+    pub fn rejection_summary(&self) -> Option<String> {
+        partitions::rejection_summary(&self.rejected)
+    }
+
+    /// The obstacles, a sentence each.
+    pub fn obstacles(&self) -> &[String] {
+        &self.plan.obstacles
+    }
+
+    /// Topics with a permanent throttle, which applies to these moves too.
+    pub fn permanently_throttled_topics(&self) -> &[String] {
+        self.throttled.as_ref().map_or(&[], |set| &set.permanent)
+    }
+
+    /// Brokers that were down when throttles were removed, and still have one.
+    pub fn still_throttled_brokers(&self) -> &[BrokerId] {
+        self.throttled.as_ref().filter(|_| self.outcome.is_some()).map_or(&[], |set| &set.brokers)
+    }
+
+    /// Whether it has set throttles.
+    pub fn has_throttled(&self) -> bool {
+        self.throttled.is_some()
+    }
+
+    /// Whether it has removed throttles that an earlier move had left.
+    pub fn removed_stale_throttles(&self) -> bool {
+        self.removed_stale_throttles
+    }
+
+    /// Whether it only waits for moves of others.
+    pub fn is_watching(&self) -> bool {
+        self.states.is_empty()
+    }
+
+    /// Whether the last check found moves of others.
+    pub fn waits_for_others(&self) -> bool {
+        self.others_move
+    }
+
+    /// Checks all moves, and takes the next step.
+    pub fn poll(&self, transport: &mut dyn Transport) -> Reassigner {
+        self.execute(transport)
+    }
+
+    /// Starts no further moves.
+    pub fn stop(&mut self) {
+        for state in self.states.iter_mut().filter(|state| **state == MoveState::Pending) {
+            *state = MoveState::Cancelled;
+        }
+    }
+
+    fn partition(&self, index: usize) -> &PartitionArg {
+        &self.plan.moves[index].current.partition
+    }
+
+    fn indexes_in_state(&self, states_wanted: MoveState) -> Vec<usize> {
+        (0..self.states.len()).filter(|index| self.states[*index] == states_wanted).collect()
+    }
+
+    /// Checks all moves, and takes the next step.
+    pub(super) fn try_poll(&self, transport: &mut dyn Transport) -> Result<Reassigner, AdminError> {
+        let mut next = Reassigner { failures: 0, ..self.clone() };
+        let in_progress = partitions::moving_partitions(transport)?;
+        next.record_ended_moves(&in_progress, transport)?;
+        let moving = next.progress().moving;
+        let chosen: Vec<usize> = next
+            .indexes_in_state(MoveState::Pending)
+            .into_iter()
+            .take(next.plan.batch.saturating_sub(moving))
+            .collect();
+        if !chosen.is_empty() {
+            next.start_moves(&chosen, moving == 0 && in_progress.is_empty(), transport)?;
+        } else if moving == 0 {
+            next.finish(!in_progress.is_empty(), transport)?;
+        }
+        Ok(next)
+    }
+
+    /// Moves that have ended since the last check are done, or were cancelled.
+    fn record_ended_moves(
+        &mut self,
+        in_progress: &BTreeSet<PartitionArg>,
+        transport: &mut dyn Transport,
+    ) -> Result<(), AdminError> {
+        let started: Vec<usize> = (0..self.states.len())
+            .filter(|index| matches!(self.states[*index], MoveState::InProgress | MoveState::Unconfirmed))
+            .collect();
+        let ended: Vec<usize> =
+            started.iter().copied().filter(|index| !in_progress.contains(self.partition(*index))).collect();
+        if ended.is_empty() {
+            return Ok(());
+        }
+        let now = self.replicas(&ended, transport)?;
+        for index in ended {
+            let replicas = now.get(self.partition(index));
+            self.states[index] = match self.states[index] {
+                _ if replicas.is_some_and(|replicas| same_brokers(replicas, &self.plan.moves[index].to)) => {
+                    MoveState::Done
+                }
+                MoveState::InProgress => MoveState::Unconfirmed,
+                _ if replicas.is_none() => MoveState::TopicDeleted,
+                _ => MoveState::Cancelled,
+            };
+        }
+        if !started.is_empty() && started.iter().all(|index| self.states[*index] == MoveState::Cancelled) {
+            self.stop();
+        }
+        Ok(())
+    }
+
+    /// The current replicas of these partitions.
+    fn replicas(
+        &self,
+        indexes: &[usize],
+        transport: &mut dyn Transport,
+    ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
+        let names: BTreeSet<&String> = indexes.iter().map(|index| &self.partition(*index).topic).collect();
+        topics::replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
+    }
+
+    /// Starts some moves; `alone`: nothing else moves.
+    fn start_moves(&mut self, chosen: &[usize], alone: bool, transport: &mut dyn Transport) -> Result<(), AdminError> {
+        let known = self.replicas(chosen, transport)?;
+        let (chosen, deleted): (Vec<usize>, Vec<usize>) =
+            chosen.iter().partition(|index| known.contains_key(self.partition(**index)));
+        deleted.iter().for_each(|index| self.states[*index] = MoveState::TopicDeleted);
+        if chosen.is_empty() {
+            return Ok(());
+        }
+        if let Some(rate) = self.plan.throttle {
+            let is_throttled = |state: &MoveState| {
+                matches!(state, MoveState::Pending | MoveState::InProgress | MoveState::Unconfirmed)
+            };
+            let moving = self.plan.moves.iter().zip(&self.states).filter(|(_, state)| is_throttled(state));
+            let throttled = moving.map(|(planned, _)| ThrottledMove {
+                partition: &planned.current.partition,
+                from: &planned.current.replicas,
+                to: &planned.to,
+            });
+            let throttled = throttled.collect::<Vec<_>>();
+            self.throttled = Some(throttle::set(rate, &throttled, alone, self.throttled.as_ref(), transport)?);
+        }
+        let moves: Vec<_> =
+            chosen.iter().map(|index| (self.partition(*index), Some(self.plan.moves[*index].to.as_slice()))).collect();
+        let rejected = partitions::alter_reassignments(&moves, transport);
+        if rejected.is_err() && alone && self.plan.throttle.is_some() {
+            // The throttles are for moves that did not start.
+            let _ = throttle::find(transport).and_then(|found| throttle::remove(&found, transport));
+        }
+        let rejected = rejected?;
+        for index in chosen {
+            let is_refused = rejected.contains_key(self.partition(index));
+            self.states[index] = if is_refused { MoveState::Rejected } else { MoveState::InProgress };
+        }
+        self.rejected.extend(rejected);
+        Ok(())
+    }
+
+    /// None of its partitions moves any more. Throttles apply to brokers, so moves of others need them as well.
+    fn finish(&mut self, others_move: bool, transport: &mut dyn Transport) -> Result<(), AdminError> {
+        self.others_move = others_move;
+        if let Some(idle_polls_required) = self.idle_polls_required {
+            self.idle_polls = if others_move { 0 } else { self.idle_polls + 1 };
+            if others_move {
+                return Ok(());
+            }
+            let mut found = throttle::find(transport)?;
+            if let Some(AppliedThrottles { brokers: own, .. }) = &mut self.throttled {
+                // Only a broker itself can change its settings (`validateResourceNameIsCurrentNodeId`).
+                let running = throttle::running_brokers(transport)?;
+                let reached = own.extract_if(.., |broker| running.contains(broker)).collect();
+                // With a permanent throttle, the brokers had no rates before.
+                found.brokers = if found.permanent.is_empty() { found.brokers } else { reached };
+            }
+            if !found.is_empty() && self.idle_polls <= idle_polls_required {
+                return Ok(());
+            }
+            throttle::remove(&found, transport)?;
+            self.removed_stale_throttles = self.throttled.is_none() && !found.is_empty();
+        }
+        let done: Vec<PartitionArg> =
+            self.indexes_in_state(MoveState::Done).into_iter().map(|index| self.partition(index).clone()).collect();
+        if !done.is_empty() {
+            // Kafka elects the others later, when it checks for an imbalance.
+            let _ = partitions::elect(&done, partitions::PREFERRED, transport);
+        }
+        let was_cancelled = self.states.contains(&MoveState::Cancelled);
+        self.outcome = Some(match self.rejection_summary() {
+            Some(rejection_summary) => ReassignmentOutcome::Failed(rejection_summary),
+            None if was_cancelled => ReassignmentOutcome::Cancelled,
+            None => ReassignmentOutcome::Done,
+        });
+        Ok(())
+    }
+}
+
+impl AdminOperation for Reassigner {
+    type Outcome = Reassigner;
+
+    fn execute(&self, transport: &mut dyn Transport) -> Reassigner {
+        self.try_poll(transport).unwrap_or_else(|error| self.on_failure(error.reason))
+    }
+
+    /// A broker may be down for a while.
+    fn on_failure(&self, reason: String) -> Reassigner {
+        let failures = self.failures + 1;
+        let outcome = (failures >= FAILURES_MAX).then_some(ReassignmentOutcome::Failed(reason));
+        Reassigner { failures, outcome, ..self.clone() }
+    }
+}
+
+/// Runs a [`Reassigner`], one check after the other.
+#[derive(Debug, Clone)]
+pub struct ReassignmentRunner {
+    /// The state.
+    pub reassigner: Reassigner,
+    runner: Option<OperationRunner<Reassigner>>,
+    next_ms: u64,
+    last_request_id: u64,
+}
+
+impl ReassignmentRunner {
+    /// A machine that checks for the first time after a pause.
+    pub fn new(reassigner: Reassigner, now_ms: u64) -> ReassignmentRunner {
+        ReassignmentRunner { reassigner, runner: None, next_ms: now_ms + POLL_INTERVAL_MS, last_request_id: 0 }
+    }
+
+    /// Whether it has ended.
+    pub fn is_done(&self) -> bool {
+        self.reassigner.outcome.is_some()
+    }
+
+    /// Starts no further moves.
+    pub fn stop(&mut self) {
+        // The next check finds the results of the interrupted one again.
+        self.last_request_id = self.runner.take().map_or(self.last_request_id, |runner| runner.next_request_id());
+        self.reassigner.stop();
+    }
+
+    /// The time of the next check, in milliseconds; `None` during a check.
+    pub fn next_ms(&self) -> Option<u64> {
+        (self.runner.is_none() && !self.is_done()).then_some(self.next_ms)
+    }
+
+    fn collect_result(&mut self, now_ms: u64) {
+        let Some(mut runner) = self.runner.take_if(|runner| runner.reply.is_some()) else { return };
+        self.last_request_id = runner.next_request_id();
+        self.reassigner = runner.reply.take().expect("just seen");
+        self.next_ms = now_ms + POLL_INTERVAL_MS;
+    }
+}
+
+impl Client for ReassignmentRunner {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        self.collect_result(now_ms);
+        if self.is_done() {
+            return Output::default();
+        }
+        if self.runner.is_none() && now_ms >= self.next_ms {
+            self.runner =
+                Some(OperationRunner::new(self.reassigner.clone(), self.last_request_id, now_ms + POLL_TIMEOUT_MS));
+        }
+        let Some(runner) = &mut self.runner else {
+            let mut output = Output::default();
+            output.wake_at(self.next_ms);
+            return output;
+        };
+        let mut output = runner.poll(now_ms);
+        self.collect_result(now_ms);
+        if let Some(next_ms) = self.next_ms() {
+            output.wake_at(next_ms);
+        }
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        if let Some(runner) = &mut self.runner {
+            runner.on_result(now_ms, call, result);
+        }
+    }
+}

@@ -1,0 +1,418 @@
+//! Moves on a fake cluster: when each starts, what ends it, and what is removed after it.
+
+use super::*;
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::alter_partition_reassignments_response::{
+    ReassignablePartitionResponse, ReassignableTopicResponse,
+};
+use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::describe_log_dirs_response::{
+    DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
+};
+use kafka_protocol::messages::list_partition_reassignments_response::{
+    OngoingPartitionReassignment, OngoingTopicReassignment,
+};
+use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_command::parse_line;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use std::collections::BTreeMap;
+
+/// The size of every replica, in bytes.
+const SIZE: u64 = 4_000_000;
+
+/// Brokers from 1 on, and the partitions of `orders`: the replicas of each, and their targets.
+struct FakeCluster {
+    brokers: i32,
+    partitions: Vec<(Vec<i32>, Option<Vec<i32>>)>,
+    /// The settings, by the kind and the name of the resource and by their own name.
+    settings: BTreeMap<(i8, String, String), String>,
+    may_change: bool,
+    /// Partitions that it refuses to move.
+    refuses: Vec<i32>,
+    /// The most moves at once so far.
+    most_at_once: usize,
+    waits: u32,
+}
+
+impl FakeCluster {
+    fn new(brokers: i32, partitions: usize) -> FakeCluster {
+        let partitions = vec![(vec![1, 2], None); partitions];
+        FakeCluster {
+            brokers,
+            partitions,
+            settings: BTreeMap::new(),
+            may_change: true,
+            refuses: Vec::new(),
+            most_at_once: 0,
+            waits: 0,
+        }
+    }
+
+    fn moving(&self) -> Vec<usize> {
+        (0..self.partitions.len()).filter(|index| self.partitions[*index].1.is_some()).collect()
+    }
+
+    /// Completes the first move.
+    fn complete_first_move(&mut self) {
+        let first = self.moving()[0];
+        let (now, to) = &mut self.partitions[first];
+        *now = to.take().expect("it moves");
+    }
+
+    fn metadata(&self) -> Response {
+        let ids = |ids: &[i32]| ids.iter().map(|id| m::BrokerId(*id)).collect::<Vec<_>>();
+        let partitions = self.partitions.iter().zip(0..).map(|((now, to), index)| {
+            let adding = to.iter().flatten().filter(|id| !now.contains(id));
+            let all: Vec<i32> = now.iter().chain(adding).copied().collect();
+            MetadataResponsePartition::default()
+                .with_partition_index(index)
+                .with_leader_id(m::BrokerId(now[0]))
+                .with_replica_nodes(ids(&all))
+                .with_isr_nodes(ids(now))
+        });
+        let topic = MetadataResponseTopic::default().with_name(Some(topic_name("orders")));
+        let brokers = (1..=self.brokers).map(|id| MetadataResponseBroker::default().with_node_id(m::BrokerId(id)));
+        let response = m::MetadataResponse::default().with_brokers(brokers.collect());
+        Response::Metadata(response.with_topics(vec![topic.with_partitions(partitions.collect())]))
+    }
+
+    fn list_reassignments(&self) -> Response {
+        let ids = |ids: Vec<i32>| ids.into_iter().map(m::BrokerId).collect::<Vec<_>>();
+        let part = |index: usize| {
+            let (now, to) = &self.partitions[index];
+            let to = to.clone().expect("it moves");
+            let adding = to.iter().copied().filter(|id| !now.contains(id)).collect();
+            let removing = now.iter().copied().filter(|id| !to.contains(id)).collect();
+            OngoingPartitionReassignment::default()
+                .with_partition_index(i32::try_from(index).expect("few"))
+                .with_replicas(ids(to))
+                .with_adding_replicas(ids(adding))
+                .with_removing_replicas(ids(removing))
+        };
+        let parts: Vec<_> = self.moving().into_iter().map(part).collect();
+        let topic = OngoingTopicReassignment::default().with_name(topic_name("orders")).with_partitions(parts.clone());
+        let topics = if parts.is_empty() { Vec::new() } else { vec![topic] };
+        Response::ListPartitionReassignments(m::ListPartitionReassignmentsResponse::default().with_topics(topics))
+    }
+
+    fn reassign(&mut self, request: &m::AlterPartitionReassignmentsRequest) -> Response {
+        let requested = request.topics.iter().flat_map(|topic| &topic.partitions);
+        for part in requested.filter(|part| !self.refuses.contains(&part.partition_index)) {
+            let position = &mut self.partitions[usize::try_from(part.partition_index).expect("positive")];
+            position.1 = part.replicas.as_ref().map(|to| to.iter().map(|id| id.0).collect());
+            // Without new replicas it is done at once.
+            position
+                .1
+                .take_if(|to| to.iter().all(|id| position.0.contains(id)))
+                .into_iter()
+                .for_each(|to| position.0 = to);
+        }
+        self.most_at_once = self.most_at_once.max(self.moving().len());
+        let refused = |index: &i32| {
+            let part = ReassignablePartitionResponse::default().with_partition_index(*index);
+            part.with_error_code(ErrorCode::InvalidReplicaAssignment.code())
+        };
+        let topic = ReassignableTopicResponse::default().with_name(topic_name("orders"));
+        let topic = topic.with_partitions(self.refuses.iter().map(refused).collect());
+        let response = m::AlterPartitionReassignmentsResponse::default().with_responses(vec![topic]);
+        Response::AlterPartitionReassignments(response)
+    }
+
+    fn alter(&mut self, request: &m::IncrementalAlterConfigsRequest) -> Response {
+        for resource in &request.resources {
+            for config in &resource.configs {
+                let key = (resource.resource_type, resource.resource_name.to_string(), config.name.to_string());
+                match config.value.as_ref().filter(|_| config.config_operation == 0) {
+                    Some(value) => self.settings.insert(key, value.to_string()),
+                    None => self.settings.remove(&key),
+                };
+            }
+        }
+        Response::IncrementalAlterConfigs(m::IncrementalAlterConfigsResponse::default())
+    }
+
+    fn describe(&self, request: &m::DescribeConfigsRequest) -> Response {
+        let result = |requested: &m::describe_configs_request::DescribeConfigsResource| {
+            let (kind, name) = (requested.resource_type, requested.resource_name.to_string());
+            let own = self.settings.iter().filter(|((of, on, _), _)| *of == kind && *on == name);
+            let configs = own.map(|((.., key), value)| {
+                DescribeConfigsResourceResult::default()
+                    .with_name(StrBytes::from_string(key.clone()))
+                    .with_value(Some(StrBytes::from_string(value.clone())))
+                    .with_config_source(if kind == 2 { 1 } else { 2 })
+            });
+            let result = DescribeConfigsResult::default().with_resource_type(kind);
+            result.with_resource_name(requested.resource_name.clone()).with_configs(configs.collect())
+        };
+        let results = request.resources.iter().map(result).collect();
+        Response::DescribeConfigs(m::DescribeConfigsResponse::default().with_results(results))
+    }
+
+    /// A new replica has a quarter of its data at the first check, and half at the next.
+    fn sizes(&self, broker: i32) -> Response {
+        let parts = self.partitions.iter().zip(0..).filter_map(|((now, to), index)| {
+            let is_new = to.as_ref().is_some_and(|to| to.contains(&broker));
+            let size = match now.contains(&broker) {
+                true => SIZE,
+                false if is_new => SIZE / 4 * u64::from(self.waits + 1),
+                false => return None,
+            };
+            let size = i64::try_from(size).expect("small");
+            Some(DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(size))
+        });
+        let topic = DescribeLogDirsTopic::default().with_name(topic_name("orders")).with_partitions(parts.collect());
+        let result = DescribeLogDirsResult::default().with_topics(vec![topic]);
+        Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(vec![result]))
+    }
+
+    fn begin(&mut self, line: &str) -> (String, Option<Reassigner>) {
+        let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+        match start(&command, self).expect("it moves") {
+            (Reply::Done { text, .. }, rest) => (text, rest),
+            (Reply::Failed { reason, .. }, _) => panic!("{line}: {reason}"),
+        }
+    }
+
+    /// The settings of throttles.
+    fn throttles(&self) -> Vec<String> {
+        let entries = self.settings.iter().filter(|((.., key), _)| key.contains("throttled"));
+        entries.map(|((_, name, key), value)| format!("{name} {key}={value}")).collect()
+    }
+}
+
+impl Transport for FakeCluster {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        Ok(match &request {
+            Request::Metadata(_) => self.metadata(),
+            Request::ListPartitionReassignments(_) => self.list_reassignments(),
+            Request::AlterPartitionReassignments(request) => self.reassign(request),
+            Request::IncrementalAlterConfigs(request) => self.alter(request),
+            Request::DescribeConfigs(request) => self.describe(request),
+            Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
+            Request::DescribeLogDirs(_) => match to {
+                RequestTarget::Broker(broker) => self.sizes(broker.0),
+                _ => return Err("sizes are asked of each broker".to_owned()),
+            },
+            other => return Err(format!("{other:?}")),
+        })
+    }
+
+    fn wait(&mut self, _: Duration) -> bool {
+        self.waits += 1;
+        self.waits < 3
+    }
+
+    fn may_change(&self) -> bool {
+        self.may_change
+    }
+}
+
+#[test]
+fn so_many_move_at_once_and_throttles_go_with_the_last() {
+    let mut fake = FakeCluster::new(4, 6);
+    let (text, rest) = fake.begin("topic replicate orders 3 --batch 2 --throttle 1MB/s");
+    assert!(text.starts_with("6 partitions move: 6 new replicas, 24.0 MB to copy."), "{text}");
+    let throttles = fake.throttles();
+    assert!(throttles.contains(&"3 leader.replication.throttled.rate=1000000".to_owned()), "{throttles:?}");
+    let of_topic = throttles.iter().find(|line| line.starts_with("orders leader")).expect("the topic's");
+    assert!(of_topic.ends_with("0:1,0:2,1:1,1:2,2:1,2:2,3:1,3:2,4:1,4:2,5:1,5:2"), "{of_topic}");
+    let mut reassigner = rest.expect("four wait");
+    for done in 1..=6 {
+        fake.complete_first_move();
+        reassigner = reassigner.poll(&mut fake);
+        assert_eq!(reassigner.progress().done, done);
+    }
+    reassigner = reassigner.poll(&mut fake);
+    assert_eq!((reassigner.outcome, fake.most_at_once), (Some(ReassignmentOutcome::Done), 2));
+    assert_eq!(fake.throttles(), [""; 0]);
+    assert_eq!(fake.begin("topic replicate orders 3").0, "orders has 3 replicas of each partition already.");
+}
+
+#[test]
+fn a_cancelled_move_is_not_started_again() {
+    let mut fake = FakeCluster::new(4, 6);
+    let mut reassigner = fake.begin("topic replicate orders 3 --batch 2 --throttle 1MB/s").1.expect("four wait");
+    // A cancelled one: the others continue.
+    let first = fake.moving()[0];
+    fake.begin(&format!("reassign cancel orders-{first}"));
+    for _ in 0..3 {
+        reassigner = reassigner.poll(&mut fake);
+    }
+    assert_eq!((fake.moving().len(), reassigner.progress().total), (2, 5));
+    let (text, rest) = fake.begin("reassign cancel");
+    assert!(text.contains("called off"), "{text}");
+    for _ in 0..3 {
+        reassigner = reassigner.poll(&mut fake);
+    }
+    assert_eq!((reassigner.outcome, fake.moving().len()), (Some(ReassignmentOutcome::Cancelled), 0));
+    assert!(fake.partitions.iter().all(|(now, _)| *now == [1, 2]), "everything is where it was");
+    let mut tidying = rest.expect("throttles are looked for");
+    while tidying.outcome.is_none() {
+        tidying = tidying.poll(&mut fake);
+    }
+    assert_eq!(fake.throttles(), [""; 0]);
+    assert_eq!(fake.begin("reassign cancel").0, "no reassignment in progress");
+}
+
+#[test]
+fn listing_removes_stale_throttles() {
+    let list = |fake: &mut FakeCluster| match super::list(fake) {
+        Ok(Reply::Done { text, .. }) => text,
+        _ => panic!("failed"),
+    };
+    let mut fake = FakeCluster::new(3, 2);
+    drop(fake.begin("topic replicate orders 3 --throttle 2MB/s"));
+    assert!(list(&mut fake).contains("orders-0 · replicas 1,2,3 · adding 3 · removing none · 2.0 MB of 4.0 MB copied"));
+    (0..2).for_each(|_| fake.complete_first_move());
+    fake.may_change = false;
+    assert_eq!(list(&mut fake), "no reassignment in progress; throttles of earlier reassignments are still set");
+    fake.may_change = true;
+    assert_eq!(list(&mut fake), "no reassignment in progress; throttles of earlier reassignments are removed");
+    assert_eq!((list(&mut fake).as_str(), fake.throttles().len()), ("no reassignment in progress", 0));
+    // These are permanent.
+    let permanent =
+        |kind, name: &str, key: &str, value: &str| ((kind, name.to_owned(), key.to_owned()), value.to_owned());
+    fake.settings.extend([
+        permanent(4, "1", "leader.replication.throttled.rate", "5"),
+        permanent(2, "orders", "leader.replication.throttled.replicas", "*"),
+    ]);
+    assert_eq!((list(&mut fake).as_str(), fake.throttles().len()), ("no reassignment in progress", 2));
+}
+
+/// The program that began the first move has ended before it: its throttles do not limit the next one.
+#[test]
+fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
+    let mut fake = FakeCluster::new(4, 2);
+    drop(fake.begin("topic replicate orders 3 --throttle 2MB/s"));
+    (0..2).for_each(|_| fake.complete_first_move());
+    assert!(fake.moving().is_empty() && !fake.throttles().is_empty(), "nobody saw the end");
+    fake.waits = 0;
+    let (text, _) = fake.begin("drain 1");
+    assert!(text.contains("An earlier move had left its throttles"), "{text}");
+    assert_eq!((fake.moving().len(), fake.throttles().len()), (2, 0), "a move without a throttle has none");
+}
+
+fn expect_failure(fake: &mut FakeCluster, line: &str) -> (String, Option<Reassigner>) {
+    match start(&parse_line(line).expect("a command"), fake).expect("it moves") {
+        (Reply::Failed { reason, .. }, rest) => (reason, rest),
+        (reply, _) => panic!("{line}: {reply:?}"),
+    }
+}
+
+#[test]
+fn what_is_refused_leaves_no_throttle_and_hides_nothing_that_moves() {
+    let mut fake = FakeCluster::new(4, 3);
+    fake.refuses = vec![0, 1, 2];
+    let (reason, rest) = expect_failure(&mut fake, "topic replicate orders 3 --throttle 1MB/s");
+    assert!(reason.contains("orders-0: INVALID_REPLICA_ASSIGNMENT") && rest.is_none(), "{reason}");
+    assert_eq!(fake.throttles(), [""; 0]);
+    fake.refuses = vec![1];
+    let (reason, rest) = expect_failure(&mut fake, "topic replicate orders 3 --throttle 1MB/s");
+    assert!(reason.contains("3 partitions move") && reason.contains("Refused: orders-1: "), "{reason}");
+    let mut reassigner = rest.expect("two move");
+    assert_eq!(fake.moving(), [0, 2]);
+    (0..2).for_each(|_| fake.complete_first_move());
+    (0..2).for_each(|_| reassigner = reassigner.poll(&mut fake));
+    assert!(
+        matches!(&reassigner.outcome, Some(ReassignmentOutcome::Failed(reason)) if reason.contains("orders-1")),
+        "{:?}",
+        reassigner.outcome
+    );
+    assert_eq!((reassigner.progress().done, fake.throttles().len()), (2, 0));
+}
+
+#[test]
+fn a_permanent_throttle_applies_to_moves_and_stays() {
+    let mut fake = FakeCluster::new(3, 1);
+    let permanent =
+        |kind, name: &str, key: &str, value: &str| ((kind, name.to_owned(), key.to_owned()), value.to_owned());
+    fake.settings.extend([
+        permanent(4, "1", "leader.replication.throttled.rate", "5"),
+        permanent(2, "orders", "leader.replication.throttled.replicas", "*"),
+    ]);
+    let before = fake.throttles();
+    let (text, rest) = fake.begin("topic replicate orders 3 --throttle 2MB/s --batch 1");
+    assert!(text.ends_with("The brokers' throttle for orders holds for this, too."), "{text}");
+    assert_eq!(fake.throttles(), before);
+    fake.complete_first_move();
+    let mut reassigner = rest.expect("it moves");
+    (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
+    assert_eq!((reassigner.outcome, fake.throttles()), (Some(ReassignmentOutcome::Done), before));
+    // Without rates it has no effect, and those of a move belong to the move.
+    fake.settings.retain(|(kind, ..), _| *kind == 2);
+    let before = fake.throttles();
+    let mut reassigner = fake.begin("topic replicate orders 2 --throttle 2MB/s").1.expect("it moves");
+    (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
+    assert_eq!((reassigner.outcome, fake.throttles()), (Some(ReassignmentOutcome::Done), before));
+}
+
+#[test]
+fn a_broker_that_is_down_at_the_end_is_named_for_it_keeps_its_throttle() {
+    let mut fake = FakeCluster::new(4, 1);
+    let mut reassigner = fake.begin("topic replicate orders 3 --throttle 2MB/s").1.expect("it moves");
+    fake.complete_first_move();
+    fake.brokers = 3;
+    (0..3).for_each(|_| reassigner = reassigner.poll(&mut fake));
+    assert_eq!(
+        (&reassigner.outcome, reassigner.still_throttled_brokers()),
+        (&Some(ReassignmentOutcome::Done), &[BrokerId(4)][..])
+    );
+}
+
+#[test]
+fn a_plan_reports_what_blocks_it() {
+    let mut fake = FakeCluster::new(2, 1);
+    fake.partitions[0].0 = vec![1, 3];
+    let text = |fake: &mut FakeCluster, line: &str| fake.begin(line).0;
+    assert!(text(&mut fake, "reassign start orders-0 --to 2,3 --plan").contains("1 new replica"));
+    fake.partitions.push((vec![1, 2], None));
+    let output = text(&mut fake, "reassign start orders-1 --to 1,3 --plan");
+    assert!(output.contains("Broker 3 does not run: 1 replica waits for it."), "{output}");
+    let (output, rest) = fake.begin("reassign start orders-1 --to 1,3 --batch 1");
+    assert!(output.ends_with("1 replica waits for it.") && rest.is_some(), "{output}");
+    let listed = match super::list(&mut fake) {
+        Ok(Reply::Done { text, .. }) => text,
+        _ => panic!("failed"),
+    };
+    assert!(listed.contains("waits for broker 3, which does not run"), "{listed}");
+    for (line, why) in [
+        ("reassign start orders-0 --to 1,9 --plan", "there is no broker 9"),
+        ("reassign start orders-0 --to 1,1 --plan", "broker 1 is named twice: it can hold one copy"),
+    ] {
+        assert_eq!(expect_failure(&mut fake, line).0, why);
+    }
+}
+
+#[test]
+fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
+    let mut fake = FakeCluster::new(3, 1);
+    drop(fake.begin("topic replicate orders 3 --throttle 2MB/s"));
+    let mut watching = Reassigner::watch_only();
+    for _ in 0..10 {
+        watching = watching.poll(&mut fake);
+    }
+    assert_eq!((watching.outcome.as_ref(), fake.throttles().is_empty()), (None, false), "it moves still");
+    fake.complete_first_move();
+    for _ in 0..10 {
+        watching = watching.poll(&mut fake);
+    }
+    assert_eq!((watching.outcome, fake.throttles().len()), (Some(ReassignmentOutcome::Done), 0));
+}
+
+#[test]
+fn a_plan_moves_nothing_and_a_drain_moves_leaders_before_replica_batches() {
+    let mut fake = FakeCluster::new(4, 4);
+    let (text, rest) = fake.begin("drain 1 --plan --throttle 1MB/s");
+    assert!(
+        text.contains("4 new replicas, 16.0 MB to copy") && text.contains("orders-3 · replicas 1,2 → 2,"),
+        "{text}"
+    );
+    assert!(rest.is_none() && fake.moving().is_empty() && fake.throttles().is_empty());
+    let (_, rest) = fake.begin("drain 1 --batch 1");
+    assert_eq!((fake.moving().len(), rest.expect("three wait").progress().total), (1, 4));
+    assert!(fake.partitions.iter().all(|(now, _)| now[0] == 2), "{:?}", fake.partitions);
+}

@@ -1,0 +1,229 @@
+//! The throttles of moves, with the settings of `kafka-reassign-partitions.sh`: a rate on each broker, and a list of
+//! replicas on each topic.
+//!
+//! Invariants: permanent throttles stay: one for all replicas of a topic (`*`), and the brokers' rates while there is
+//! one. The lists of the topics are set first and removed last, so one request finds every throttle that an interrupted
+//! move has left.
+//!
+//! Not here: when all moves have ended (`reassigner`).
+
+use super::super::{AdminError, Transport, configs, metadata, partitions, send_request};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::{DescribeConfigsRequest, MetadataResponse};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestTarget;
+use kafkarium_command::values::Setting;
+use kafkarium_command::{ConfigEntity, PartitionArg};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::{BTreeMap, BTreeSet};
+
+const RATE_CONFIGS: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
+const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
+const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
+/// All replicas of a topic.
+const ALL: &str = "*";
+/// The most topics in one request.
+const TOPICS_PER_REQUEST: usize = 500;
+
+/// A partition that moves: the replicas that send data, and the new ones.
+pub(super) struct ThrottledMove<'a> {
+    pub(super) partition: &'a PartitionArg,
+    pub(super) from: &'a [BrokerId],
+    pub(super) to: &'a [BrokerId],
+}
+
+/// Throttles that are set.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct ExistingThrottles {
+    pub(super) brokers: Vec<BrokerId>,
+    pub(super) topics: Vec<String>,
+    /// Topics with a permanent throttle. The rates belong to it, and `brokers` is empty.
+    pub(super) permanent: Vec<String>,
+}
+
+impl ExistingThrottles {
+    /// Whether moves have left no throttles.
+    pub(super) fn is_empty(&self) -> bool {
+        self.brokers.is_empty() && self.topics.is_empty()
+    }
+}
+
+fn setting(key: &str, value: String) -> Setting {
+    Setting { key: key.to_owned(), value }
+}
+
+/// The brokers that are running.
+pub(super) fn running_brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, AdminError> {
+    let found = metadata(None, transport)?;
+    Ok(found.brokers.iter().map(|broker| BrokerId(broker.node_id.0)).collect())
+}
+
+/// The throttles that were set for moves.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct AppliedThrottles {
+    /// The brokers that got a rate.
+    pub(super) brokers: Vec<BrokerId>,
+    /// Topics with a permanent throttle, whose rates apply: no broker got another.
+    pub(super) permanent: Vec<String>,
+}
+
+/// Limits what each running broker sends and receives for moves to `rate` bytes per second, unless it has a permanent throttle. If that fails
+/// and they are `alone`, because nothing moves yet, all is undone. `before`: the throttles of earlier batches of the same moves.
+pub(super) fn set(
+    rate: u64,
+    moving: &[ThrottledMove<'_>],
+    alone: bool,
+    before: Option<&AppliedThrottles>,
+    transport: &mut dyn Transport,
+) -> Result<AppliedThrottles, AdminError> {
+    let brokers = running_brokers(transport)?;
+    let permanent = match before {
+        Some(before) => before.permanent.clone(),
+        // Without the right to read settings we assume no permanent throttle.
+        None => find(transport).unwrap_or_default().permanent,
+    };
+    let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
+    let mut topics: BTreeMap<&str, [Vec<String>; 2]> = BTreeMap::new();
+    for ThrottledMove { partition, from, to } in moving {
+        let named = |broker: &BrokerId| format!("{}:{broker}", partition.partition);
+        let [leaders, followers] = topics.entry(&partition.topic).or_default();
+        leaders.extend(from.iter().map(named));
+        followers.extend(to.iter().filter(|broker| !from.contains(broker)).map(named));
+    }
+    let names: Vec<String> = topics.keys().map(|topic| (*topic).to_owned()).collect();
+    let own =
+        dynamic_configs((configs::TOPIC, &names), &[LEADER_REPLICAS, FOLLOWER_REPLICAS], RequestTarget::Any, transport)
+            .unwrap_or_default();
+    let is_permanent = |topic: &str| own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL);
+    let changes: Vec<_> = topics
+        .into_iter()
+        .filter(|(topic, _)| !is_permanent(topic))
+        .map(|(topic, [leaders, followers])| {
+            let set =
+                vec![setting(LEADER_REPLICAS, leaders.join(",")), setting(FOLLOWER_REPLICAS, followers.join(","))];
+            (ConfigEntity::Topic(topic.to_owned()), set, Vec::new())
+        })
+        .collect();
+    let listed = changes.iter().filter_map(|(entity, ..)| match entity {
+        ConfigEntity::Topic(topic) => Some(topic.clone()),
+        _ => None,
+    });
+    let mut found = ExistingThrottles { brokers: Vec::new(), topics: listed.collect(), permanent: Vec::new() };
+    let listed = changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::set_all(changes, transport));
+    let rated = listed.and_then(|()| {
+        brokers.iter().try_for_each(|broker| {
+            configs::set(
+                &ConfigEntity::Broker(*broker),
+                &RATE_CONFIGS.map(|key| setting(key, rate.to_string())),
+                &[],
+                transport,
+            )?;
+            found.brokers.push(*broker);
+            Ok(())
+        })
+    });
+    if let Err(error) = rated {
+        if alone {
+            let _ = remove(&found, transport);
+        }
+        return Err(error);
+    }
+    Ok(AppliedThrottles { brokers, permanent })
+}
+
+/// The own settings of these resources: resource, name and value.
+fn dynamic_configs(
+    (kind, names): (i8, &[String]),
+    keys: &[&str],
+    to: RequestTarget,
+    transport: &mut dyn Transport,
+) -> Result<Vec<(String, String, String)>, AdminError> {
+    let text = |text: &str| StrBytes::from_string(text.to_owned());
+    let resource = |name: &String| {
+        let resource = DescribeConfigsResource::default().with_resource_type(kind).with_resource_name(text(name));
+        resource.with_configuration_keys(Some(keys.iter().map(|key| text(key)).collect()))
+    };
+    let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    let response = send_request!(transport, to, DescribeConfigs, request)?;
+    let mut found = Vec::new();
+    for result in &response.results {
+        // Kafka's `ConfigSource`: 1 is a topic's own, 2 a broker's own.
+        let own = result.configs.iter().filter(|config| matches!(config.config_source, 1 | 2));
+        found.extend(own.filter_map(|config| {
+            let value = config.value.as_ref()?.to_string();
+            let is_requested = keys.contains(&config.name.as_str()) && !value.is_empty();
+            is_requested.then(|| (result.resource_name.to_string(), config.name.to_string(), value))
+        }));
+    }
+    Ok(found)
+}
+
+/// The throttles of moves, now or earlier, and the permanent ones.
+pub(super) fn find(transport: &mut dyn Transport) -> Result<ExistingThrottles, AdminError> {
+    let cluster = metadata(None, transport)?;
+    let mut brokers = Vec::new();
+    for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
+        let rates = dynamic_configs(
+            (configs::BROKER, &[broker.to_string()]),
+            &RATE_CONFIGS,
+            RequestTarget::Broker(broker),
+            transport,
+        )?;
+        brokers.extend((!rates.is_empty()).then_some(broker));
+    }
+    let (topics, mut permanent) = throttled_topics(&cluster, transport)?;
+    if brokers.is_empty() {
+        // Without rates they have no effect.
+        permanent.clear();
+    } else if !permanent.is_empty() {
+        brokers.clear();
+    }
+    Ok(ExistingThrottles { brokers, topics, permanent })
+}
+
+/// Topics with a throttle for some replicas, and those with one for all.
+fn throttled_topics(
+    cluster: &MetadataResponse,
+    transport: &mut dyn Transport,
+) -> Result<(Vec<String>, Vec<String>), AdminError> {
+    let names = cluster.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.0.to_string()));
+    let names: Vec<String> = names.collect();
+    let (mut some, mut all) = (BTreeSet::new(), BTreeSet::new());
+    for names in names.chunks(TOPICS_PER_REQUEST) {
+        for (topic, _, value) in dynamic_configs(
+            (configs::TOPIC, names),
+            &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
+            RequestTarget::Any,
+            transport,
+        )? {
+            if value.trim() == ALL {
+                all.insert(topic)
+            } else {
+                some.insert(topic)
+            };
+        }
+    }
+    Ok((some.into_iter().filter(|topic| !all.contains(topic)).collect(), all.into_iter().collect()))
+}
+
+/// Topics that a move has left throttled, if nothing moves: a quick check, which skips clusters with more topics than one request asks for.
+pub(super) fn stale_topics(transport: &mut dyn Transport) -> Result<Vec<String>, AdminError> {
+    let cluster = metadata(None, transport)?;
+    if cluster.topics.len() > TOPICS_PER_REQUEST {
+        return Ok(Vec::new());
+    }
+    let (topics, _) = throttled_topics(&cluster, transport)?;
+    let is_needed = !topics.is_empty() && !partitions::moving_partitions(transport)?.is_empty();
+    Ok(if is_needed { Vec::new() } else { topics })
+}
+
+/// Removes throttles.
+pub(super) fn remove(found: &ExistingThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
+    for broker in &found.brokers {
+        configs::set(&ConfigEntity::Broker(*broker), &[], &RATE_CONFIGS.map(str::to_owned), transport)?;
+    }
+    let keys = || vec![LEADER_REPLICAS.to_owned(), FOLLOWER_REPLICAS.to_owned()];
+    let of_topic = |topic: &String| (ConfigEntity::Topic(topic.clone()), Vec::new(), keys());
+    let changes: Vec<_> = found.topics.iter().map(of_topic).collect();
+    changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::set_all(changes, transport))
+}

@@ -1,0 +1,309 @@
+//! The right that a request needs, and the command that grants it.
+//!
+//! The source is the table “Operations and Resources on Protocols” in Kafka's documentation of authorization. A broker
+//! reports only the type of the refused resource, so its name comes from the request.
+//!
+//! Not here: the rules of access.
+
+use super::Transport;
+use super::net::account::CredentialSource;
+use super::net::config::ConnectionConfig;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use std::fmt;
+
+/// What a cluster sends if it does not report the allowed operations.
+const OPERATIONS_OMITTED: i32 = i32::MIN;
+
+/// The resource of a right.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Resource {
+    Topic(String),
+    Group(String),
+    /// The cluster itself.
+    Cluster,
+    TransactionalId(String),
+}
+
+impl fmt::Display for Resource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Resource::Topic(name) => write!(f, "the topic {name}"),
+            Resource::Group(name) => write!(f, "the group {name}"),
+            Resource::Cluster => f.write_str("the cluster"),
+            Resource::TransactionalId(name) => write!(f, "the transactional id {name}"),
+        }
+    }
+}
+
+impl Resource {
+    /// The options of `kafka-acls.sh` for it.
+    pub fn kafka_acls_options(&self) -> String {
+        match self {
+            Resource::Topic(name) => format!("--topic {}", shell_quote(name)),
+            Resource::Group(name) => format!("--group {}", shell_quote(name)),
+            Resource::Cluster => "--cluster".to_owned(),
+            Resource::TransactionalId(name) => format!("--transactional-id {}", shell_quote(name)),
+        }
+    }
+
+    fn name(&self) -> &str {
+        match self {
+            Resource::Topic(name) | Resource::Group(name) | Resource::TransactionalId(name) => name,
+            Resource::Cluster => "",
+        }
+    }
+
+    /// Kafka's error code for a missing right on it.
+    fn authorization_error(&self) -> ErrorCode {
+        match self {
+            Resource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
+            Resource::Group(_) => ErrorCode::GroupAuthorizationFailed,
+            Resource::Cluster => ErrorCode::ClusterAuthorizationFailed,
+            Resource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
+        }
+    }
+}
+
+/// A word, quoted for a shell if needed.
+fn shell_quote(word: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/=".contains(letter);
+    if !word.is_empty() && word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+/// Whether an error code means a missing right.
+pub fn is_authorization_error(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::TopicAuthorizationFailed
+            | ErrorCode::GroupAuthorizationFailed
+            | ErrorCode::ClusterAuthorizationFailed
+            | ErrorCode::TransactionalIdAuthorizationFailed
+    )
+}
+
+/// A right: an operation on something.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AccessRight {
+    /// The operation, as Kafka's tools call it.
+    pub operation: &'static str,
+    pub resource: Resource,
+}
+
+impl AccessRight {
+    pub fn new(operation: &'static str, resource: Resource) -> AccessRight {
+        AccessRight { operation, resource }
+    }
+
+    pub fn to_write(topic: &str) -> AccessRight {
+        AccessRight::new("Write", Resource::Topic(topic.to_owned()))
+    }
+
+    pub fn to_read(topic: &str) -> AccessRight {
+        AccessRight::new("Read", Resource::Topic(topic.to_owned()))
+    }
+
+    /// The right to read as a member of a group.
+    pub fn to_join(group: &str) -> AccessRight {
+        AccessRight::new("Read", Resource::Group(group.to_owned()))
+    }
+
+    /// The command of Kafka's own tool that grants it.
+    pub fn grant_command(&self, access: &ConnectionConfig) -> String {
+        let AccessRight { operation, resource } = self;
+        let principal = shell_quote(&format!("User:{}", user(access).unwrap_or("NAME")));
+        let (server, options) = (access.kafka_tool_options(), resource.kafka_acls_options());
+        format!(
+            "kafka-acls.sh --bootstrap-server {server} --add --allow-principal {principal} --operation {operation} {options}"
+        )
+    }
+
+    /// An error message that names the missing right and how to get it.
+    pub fn denial_message(&self, access: &ConnectionConfig) -> String {
+        let principal = user(access).unwrap_or("this user");
+        let code = self.resource.authorization_error();
+        format!(
+            "{principal} lacks the right {self} ({code}). An administrator gives it:\n  {}",
+            self.grant_command(access)
+        )
+    }
+}
+
+impl fmt::Display for AccessRight {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} on {}", self.operation, self.resource)
+    }
+}
+
+/// Our user name, if it is known here: only the cluster knows the user of a token or a certificate.
+fn user(access: &ConnectionConfig) -> Option<&str> {
+    match access.account.as_deref().map(|account| &account.source) {
+        Some(CredentialSource::Password { user, is_delegation_token: false, .. }) => Some(user),
+        None if access.tls.is_none() => Some("ANONYMOUS"),
+        _ => None,
+    }
+}
+
+pub fn required_rights(request: &Request) -> Vec<AccessRight> {
+    let topic =
+        |operation: &'static str| move |name: &str| AccessRight::new(operation, Resource::Topic(name.to_owned()));
+    let group =
+        |operation: &'static str, name: &str| vec![AccessRight::new(operation, Resource::Group(name.to_owned()))];
+    let cluster = |operation: &'static str| vec![AccessRight::new(operation, Resource::Cluster)];
+    let id =
+        |operation: &'static str, name: &str| AccessRight::new(operation, Resource::TransactionalId(name.to_owned()));
+    match request {
+        Request::Metadata(body) => {
+            let names = body.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
+            names.map(|name| topic("Describe")(&name.0)).collect()
+        }
+        // A right on the topic or on the cluster is enough: ask for the narrower one.
+        Request::CreateTopics(body) => body.topics.iter().map(|entry| topic("Create")(&entry.name.0)).collect(),
+        Request::DeleteTopics(body) => {
+            let names = body.topics.iter().filter_map(|entry| entry.name.as_ref());
+            names.map(|name| topic("Delete")(&name.0)).collect()
+        }
+        Request::DeleteRecords(body) => body.topics.iter().map(|entry| topic("Delete")(&entry.name.0)).collect(),
+        Request::CreatePartitions(body) => body.topics.iter().map(|entry| topic("Alter")(&entry.name.0)).collect(),
+        Request::ListOffsets(body) => body.topics.iter().map(|entry| topic("Describe")(&entry.name.0)).collect(),
+        Request::DescribeProducers(body) => body.topics.iter().map(|entry| topic("Read")(&entry.name.0)).collect(),
+        Request::DescribeConfigs(body) => {
+            let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
+            resources.map(|resource| AccessRight::new("DescribeConfigs", resource)).collect()
+        }
+        Request::IncrementalAlterConfigs(body) => {
+            let resources = body.resources.iter().map(|body| config_resource(body.resource_type, &body.resource_name));
+            resources.map(|resource| AccessRight::new("AlterConfigs", resource)).collect()
+        }
+        Request::DescribeGroups(body) => body.groups.iter().flat_map(|name| group("Describe", name)).collect(),
+        Request::ConsumerGroupDescribe(body) => {
+            body.group_ids.iter().flat_map(|name| group("Describe", name)).collect()
+        }
+        Request::ShareGroupDescribe(body) => body.group_ids.iter().flat_map(|name| group("Describe", name)).collect(),
+        Request::DescribeShareGroupOffsets(body) => {
+            body.groups.iter().flat_map(|body| group("Describe", &body.group_id)).collect()
+        }
+        Request::StreamsGroupDescribe(body) => body.group_ids.iter().flat_map(|name| group("Describe", name)).collect(),
+        Request::DeleteGroups(body) => body.groups_names.iter().flat_map(|name| group("Delete", name)).collect(),
+        Request::OffsetFetch(body) => {
+            let topics = body.groups.iter().flat_map(|group| group.topics.iter().flatten());
+            let topics = topics.map(|entry| topic("Describe")(&entry.name.0));
+            body.groups.iter().flat_map(|body| group("Describe", &body.group_id)).chain(topics).collect()
+        }
+        Request::OffsetCommit(body) => {
+            let topics = body.topics.iter().map(|entry| topic("Read")(&entry.name.0));
+            group("Read", &body.group_id).into_iter().chain(topics).collect()
+        }
+        Request::JoinGroup(body) => group("Read", &body.group_id),
+        Request::SyncGroup(body) => group("Read", &body.group_id),
+        Request::Heartbeat(body) => group("Read", &body.group_id),
+        Request::FindCoordinator(body) => {
+            let keys = body.coordinator_keys.iter();
+            let right = |name: &kafka_protocol::protocol::StrBytes| match body.key_type {
+                0 => AccessRight::new("Describe", Resource::Group(name.to_string())),
+                _ => id("Describe", name),
+            };
+            keys.map(right).collect()
+        }
+        Request::InitProducerId(body) => match &body.transactional_id {
+            Some(name) => vec![id("Write", name)],
+            None => cluster("IdempotentWrite"),
+        },
+        Request::DescribeTransactions(body) => body.transactional_ids.iter().map(|name| id("Describe", name)).collect(),
+        other => cluster_operation(other).map(cluster).unwrap_or_default(),
+    }
+}
+
+/// The operation on the cluster that a request needs, if it needs no other right.
+fn cluster_operation(request: &Request) -> Option<&'static str> {
+    match request {
+        Request::WriteTxnMarkers(_)
+        | Request::AlterPartitionReassignments(_)
+        | Request::ElectLeaders(_)
+        | Request::CreateAcls(_)
+        | Request::DeleteAcls(_)
+        | Request::AlterUserScramCredentials(_) => Some("Alter"),
+        Request::ListPartitionReassignments(_)
+        | Request::DescribeQuorum(_)
+        | Request::DescribeLogDirs(_)
+        | Request::DescribeAcls(_)
+        | Request::DescribeUserScramCredentials(_)
+        | Request::ListGroups(_) => Some("Describe"),
+        Request::AlterClientQuotas(_) => Some("AlterConfigs"),
+        Request::DescribeClientQuotas(_) => Some("DescribeConfigs"),
+        _ => None,
+    }
+}
+
+/// The resource of settings, by Kafka's number for its type.
+fn config_resource(kind: i8, name: &str) -> Resource {
+    match kind {
+        super::configs::TOPIC => Resource::Topic(name.to_owned()),
+        super::configs::GROUP => Resource::Group(name.to_owned()),
+        _ => Resource::Cluster,
+    }
+}
+
+/// The missing right behind an error. If a request needs several, it is the one whose resource `message` name.
+pub fn denied_right(request: &Request, error: ErrorCode, message: &str) -> Option<AccessRight> {
+    let candidates = required_rights(request).into_iter().filter(|right| right.resource.authorization_error() == error);
+    let named =
+        |right: &AccessRight| if message.contains(right.resource.name()) { right.resource.name().len() } else { 0 };
+    let mut best: Option<AccessRight> = None;
+    for right in candidates {
+        if best.as_ref().is_none_or(|best| named(&right) > named(best)) {
+            best = Some(right);
+        }
+    }
+    best
+}
+
+/// Whether a message reports a missing right.
+pub fn mentions_denial(message: &str) -> bool {
+    message.contains("_AUTHORIZATION_FAILED")
+}
+
+/// The error of a producer or consumer of a topic, with the missing right by its name: on the topic, or on its group if it has one. An error about
+/// the cluster, when a producer may not write to a topic, concerns its producer id (KIP-679), not its user.
+pub fn explain_denial(reason: String, of_topic: AccessRight, group: Option<&str>, access: &ConnectionConfig) -> String {
+    let position = |error: ErrorCode| reason.find(error.name());
+    let of_group =
+        group.and_then(|group| Some((position(ErrorCode::GroupAuthorizationFailed)?, AccessRight::to_join(group))));
+    let in_topic =
+        position(ErrorCode::TopicAuthorizationFailed).or_else(|| position(ErrorCode::ClusterAuthorizationFailed));
+    match of_group.or_else(|| Some((in_topic?, of_topic))) {
+        Some((position, missing)) => format!("{}{}", &reason[..position], missing.denial_message(access)),
+        None => reason,
+    }
+}
+
+/// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
+pub fn first_missing_right(rights: Vec<AccessRight>, transport: &mut dyn Transport) -> Option<AccessRight> {
+    let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();
+    let Request::Metadata(request) = MetadataCache::request(Some(&names), false) else { return None };
+    let request = Request::Metadata(request.with_include_topic_authorized_operations(true));
+    let Ok(Response::Metadata(response)) = transport.send(RequestTarget::Any, request) else { return None };
+    let may = |right: &AccessRight| {
+        let is_it = |name: &str| name == right.resource.name();
+        let topic = response.topics.iter().find(|topic| topic.name.as_ref().is_some_and(|name| is_it(&name.0)))?;
+        let bit = match right.operation {
+            "Read" => 3,
+            "Write" => 4,
+            _ => return None,
+        };
+        // Without the right to describe a topic, the cluster reports nothing about it.
+        let is_hidden = ErrorCode::from_code(topic.error_code) == ErrorCode::TopicAuthorizationFailed;
+        let operations = topic.topic_authorized_operations;
+        if operations == OPERATIONS_OMITTED && !is_hidden {
+            None
+        } else {
+            Some(!is_hidden && operations & (1 << bit) != 0)
+        }
+    };
+    rights.into_iter().find(|right| may(right) == Some(false))
+}

@@ -1,0 +1,170 @@
+//! Runs a command of [`super::run`] as a state machine, like those of `client/`. The console waits for responses; a
+//! simulated client is driven step by step.
+//!
+//! At each step the command runs again from the start, with the responses so far: the first request without a response
+//! is sent next. After a connection error all requests are repeated, as Kafka's admin client finds the leader again.
+
+use super::{Transport, run};
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_command::{Command, Reply};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+use std::time::Duration;
+
+/// The timeout of a request, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 2_000;
+/// The shortest pause, in milliseconds: after each, the command runs again from the start.
+const PAUSE_MS_MIN: u64 = 100;
+
+/// A past event of the command.
+#[derive(Debug, Clone)]
+enum ReplayStep {
+    Response(Box<Response>),
+    Waited,
+}
+
+/// What the command needs next.
+#[derive(Debug, Clone)]
+enum NextAction {
+    Send(RequestTarget, Box<Request>),
+    Pause(Duration),
+}
+
+/// Replays the past events, and stops after the last one.
+struct Replay<'a> {
+    steps: std::slice::Iter<'a, ReplayStep>,
+    next_action: Option<NextAction>,
+    has_time: bool,
+}
+
+impl Transport for Replay<'_> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        match self.steps.next() {
+            Some(ReplayStep::Response(response)) => return Ok((**response).clone()),
+            Some(ReplayStep::Waited) => panic!("a command asks the same when it is told the same"),
+            None => _ = self.next_action.get_or_insert(NextAction::Send(to, Box::new(request))),
+        }
+        Err("it has not been asked yet".to_owned())
+    }
+
+    fn wait(&mut self, pause: Duration) -> bool {
+        let has_waited = self.steps.next().is_some();
+        if !has_waited && self.has_time {
+            self.next_action.get_or_insert(NextAction::Pause(pause));
+        }
+        has_waited
+    }
+}
+
+/// Work that only sends requests and can be repeated: the same responses lead to the same requests.
+pub trait AdminOperation {
+    /// Its result.
+    type Outcome;
+    fn execute(&self, transport: &mut dyn Transport) -> Self::Outcome;
+    /// The result if no broker answered in time.
+    fn on_failure(&self, reason: String) -> Self::Outcome;
+}
+
+impl AdminOperation for Command {
+    type Outcome = Reply;
+
+    fn execute(&self, transport: &mut dyn Transport) -> Reply {
+        run(self, transport).unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")))
+    }
+
+    fn on_failure(&self, reason: String) -> Reply {
+        Reply::failed(reason)
+    }
+}
+
+/// Runs an admin operation as a non-blocking client, by replaying it with the responses received so far.
+#[derive(Debug, Clone)]
+pub struct OperationRunner<D: AdminOperation = Command> {
+    operation: D,
+    steps: Vec<ReplayStep>,
+    deadline_ms: u64,
+    not_before_ms: u64,
+    request_id: u64,
+    is_in_flight: bool,
+    addresses: Vec<(BrokerId, String, u16)>,
+    /// The result, once it is known.
+    pub reply: Option<D::Outcome>,
+}
+
+impl<D: AdminOperation> OperationRunner<D> {
+    /// A machine that retries until a moment. `first_request_id` numbers its first request.
+    pub fn new(operation: D, first_request_id: u64, deadline_ms: u64) -> OperationRunner<D> {
+        let (steps, addresses, request_id) = (Vec::new(), Vec::new(), first_request_id);
+        OperationRunner {
+            operation,
+            steps,
+            deadline_ms,
+            not_before_ms: 0,
+            request_id,
+            is_in_flight: false,
+            addresses,
+            reply: None,
+        }
+    }
+
+    /// The number for the first request of the next machine.
+    pub fn next_request_id(&self) -> u64 {
+        self.request_id + 1
+    }
+
+    pub fn operation(&self) -> &D {
+        &self.operation
+    }
+}
+
+impl<D: AdminOperation> Client for OperationRunner<D> {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        if self.reply.is_some() || self.is_in_flight {
+            return output;
+        }
+        if now_ms < self.not_before_ms {
+            output.wake_at(self.not_before_ms);
+            return output;
+        }
+        let has_time = now_ms < self.deadline_ms;
+        let mut replay = Replay { steps: self.steps.iter(), next_action: None, has_time };
+        let reply = self.operation.execute(&mut replay);
+        match replay.next_action {
+            None => self.reply = Some(reply),
+            Some(NextAction::Send(to, request)) => {
+                self.request_id += 1;
+                self.is_in_flight = true;
+                let (id, timeout_ms) = (self.request_id, REQUEST_TIMEOUT_MS);
+                output.requests.push(OutgoingRequest { id, to, request: *request, timeout_ms, expects_response: true });
+            }
+            Some(NextAction::Pause(pause)) => {
+                let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
+                self.steps.push(ReplayStep::Waited);
+                self.not_before_ms = now_ms + pause_ms;
+                output.wake_at(self.not_before_ms);
+            }
+        }
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, request_id: u64, result: RequestResult) {
+        if request_id != self.request_id || !std::mem::take(&mut self.is_in_flight) {
+            return;
+        }
+        match result {
+            RequestResult::Response(response) => {
+                self.addresses = MetadataCache::default().update(&response);
+                self.steps.push(ReplayStep::Response(response));
+            }
+            RequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
+                self.reply = Some(self.operation.on_failure(reason))
+            }
+            RequestResult::Failed(_) => {
+                self.steps.clear();
+                self.not_before_ms = now_ms + PAUSE_MS_MIN;
+            }
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! The users with a SCRAM password.
+//!
+//! Invariant: passwords leave this process only salted and hashed, as from Kafka's own tool.
+//!
+//! Not here: the users' rights.
+
+use super::net::account::nonce;
+use super::net::blocking::BlockingConnection;
+use super::rights::{AccessRight, Resource};
+use super::{Transport, format_table, text};
+use bytes::Bytes;
+use kafka_protocol::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::sasl::SaslMechanism;
+use kafkarium_client::secret::Secret;
+use kafkarium_command::access::CredentialJson;
+use kafkarium_command::{CredentialCommand, Reply};
+use kafkarium_engine::access::scram::{mechanism_code, mechanism_from_code};
+use kafkarium_observer::view::NewPassword;
+use kafkarium_protocol::error::ErrorCode;
+use serde_json::json;
+use std::num::NonZeroU32;
+
+/// How often a password is hashed by default.
+pub const DEFAULT_ITERATIONS: NonZeroU32 = NonZeroU32::new(8_192).expect("more than none");
+/// The mechanisms whose passwords a cluster keeps.
+pub const MECHANISMS: [SaslMechanism; 2] = [SaslMechanism::ScramSha256, SaslMechanism::ScramSha512];
+
+fn check_error(
+    code: i16,
+    message: Option<&StrBytes>,
+    right: &'static str,
+    connection: &BlockingConnection,
+) -> Result<(), String> {
+    match ErrorCode::from_code(code) {
+        ErrorCode::None => Ok(()),
+        ErrorCode::ClusterAuthorizationFailed => {
+            Err(AccessRight::new(right, Resource::Cluster).denial_message(connection.config()))
+        }
+        error => {
+            let message = message.map(|message| format!(": {message}")).unwrap_or_default();
+            Err(format!("{error}{message}"))
+        }
+    }
+}
+
+/// The users with a password, without passwords.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<CredentialJson>, String> {
+    // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all where the right is missing.
+    let all = Some(Vec::new());
+    let response = connection.send(&DescribeUserScramCredentialsRequest::default().with_users(all))?;
+    check_error(response.error_code, response.error_message.as_ref(), "Describe", connection)?;
+    let mut found = Vec::new();
+    for result in &response.results {
+        check_error(result.error_code, result.error_message.as_ref(), "Describe", connection)?;
+        found.extend(result.credential_infos.iter().map(|info| CredentialJson {
+            user: result.user.to_string(),
+            mechanism: mechanism_name(info.mechanism),
+            iterations: info.iterations,
+        }));
+    }
+    found.sort_by(|a, b| (&a.user, &a.mechanism).cmp(&(&b.user, &b.mechanism)));
+    Ok(found)
+}
+
+fn mechanism_name(code: i8) -> String {
+    mechanism_from_code(code).map_or_else(|| format!("mechanism {code}"), |mechanism| mechanism.name().to_owned())
+}
+
+fn code_of(mechanism: SaslMechanism) -> Result<i8, String> {
+    mechanism_code(mechanism).ok_or_else(|| format!("{mechanism} keeps no passwords in the cluster"))
+}
+
+/// Sets a user's password, and replaces the old one.
+///
+/// # Errors
+/// Why the password was not set.
+pub fn set_password(
+    user: &str,
+    mechanism: SaslMechanism,
+    iterations: NonZeroU32,
+    password: &Secret,
+    connection: &mut BlockingConnection,
+) -> Result<(), String> {
+    let code = code_of(mechanism)?;
+    let salt = nonce();
+    let salted = mechanism.salted_password(password.reveal(), salt.as_bytes(), iterations).unwrap_or_default();
+    let credential = ScramCredentialUpsertion::default()
+        .with_name(text(user))
+        .with_mechanism(code)
+        .with_iterations(i32::try_from(iterations.get()).unwrap_or(i32::MAX))
+        .with_salt(Bytes::from(salt.into_bytes()))
+        .with_salted_password(Bytes::from(salted));
+    alter_credentials(&AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]), connection)
+}
+
+/// Removes passwords. Open connections stay.
+///
+/// # Errors
+/// Why they may still be valid.
+pub fn delete_credentials(
+    user: &str,
+    mechanisms: &[SaslMechanism],
+    connection: &mut BlockingConnection,
+) -> Result<(), String> {
+    mechanisms.iter().try_for_each(|mechanism| {
+        // One by one: a controller accepts a user once a request (`ScramControlManager`).
+        let deletion = ScramCredentialDeletion::default().with_name(text(user)).with_mechanism(code_of(*mechanism)?);
+        alter_credentials(&AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]), connection)
+    })
+}
+
+fn alter_credentials(
+    request: &AlterUserScramCredentialsRequest,
+    connection: &mut BlockingConnection,
+) -> Result<(), String> {
+    let response = connection.send(request)?;
+    let mut results = response.results.iter();
+    results.try_for_each(|result| check_error(result.error_code, result.error_message.as_ref(), "Alter", connection))
+}
+
+/// A connection to a cluster that keeps passwords.
+fn open_connection(transport: &mut dyn Transport) -> Result<BlockingConnection, String> {
+    transport.open_blocking().unwrap_or_else(|| Err("a simulated cluster has no SCRAM users".to_owned()))
+}
+
+/// Sets a new password, hashed `iterations` times.
+pub fn run_set_password(new: &NewPassword, iterations: NonZeroU32, transport: &mut dyn Transport) -> Reply {
+    let NewPassword { user, mechanism, password } = new;
+    let result = open_connection(transport)
+        .and_then(|mut connection| set_password(user, *mechanism, iterations, password, &mut connection));
+    match result {
+        Ok(()) => Reply::with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
+        Err(reason) => Reply::failed(reason),
+    }
+}
+
+/// Runs a command about SCRAM users.
+pub fn run_users(command: &CredentialCommand, transport: &mut dyn Transport) -> Reply {
+    let reply = open_connection(transport).and_then(|mut connection| match command {
+        CredentialCommand::List => list_users(&mut connection),
+        CredentialCommand::Remove { name } => remove_user(name, &mut connection),
+    });
+    reply.unwrap_or_else(Reply::failed)
+}
+
+fn list_users(connection: &mut BlockingConnection) -> Result<Reply, String> {
+    let known = describe_credentials(connection)?;
+    let row = |one: &CredentialJson| vec![one.user.clone(), one.mechanism.clone(), one.iterations.to_string()];
+    let text = match known.as_slice() {
+        [] => "no users".to_owned(),
+        known => format_table(&["USER", "MECHANISM", "ITERATIONS"], &known.iter().map(row).collect::<Vec<_>>()),
+    };
+    Ok(Reply::with_data(text, json!(known)))
+}
+
+fn remove_user(name: &str, connection: &mut BlockingConnection) -> Result<Reply, String> {
+    let known = describe_credentials(connection)?;
+    let has = |mechanism: &SaslMechanism| known.iter().any(|one| one.user == name && one.mechanism == mechanism.name());
+    let mechanisms: Vec<SaslMechanism> = MECHANISMS.into_iter().filter(has).collect();
+    if mechanisms.is_empty() {
+        return Err(format!("there is no user {name}"));
+    }
+    delete_credentials(name, &mechanisms, connection)?;
+    Ok(Reply::with_data(format!("{name} is removed."), json!({ "user": name })))
+}

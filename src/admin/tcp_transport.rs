@@ -1,0 +1,401 @@
+//! [`Transport`] over TCP, for any Kafka-compatible cluster.
+//!
+//! Invariants: a request that changes something is sent once. A request that only reads is repeated until a broker
+//! answers or the timeout has passed. A broker is addressed by its id only if its address is known.
+//!
+//! Not here: connections (`net`).
+
+use super::{Transport, rights};
+use crate::net::ClientDriver;
+use crate::net::blocking::BlockingConnection;
+use crate::net::config::ConnectionConfig;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+use std::io;
+use std::time::{Duration, Instant};
+use tokio::runtime::Runtime;
+
+/// The timeout of a response, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 15_000;
+/// Pause before a request is repeated, in milliseconds.
+const RETRY_BACKOFF_MS: u64 = 100;
+/// Pause before a change is sent to another controller.
+const CONTROLLER_BACKOFF: Duration = Duration::from_millis(250);
+/// How long one command may repeat requests.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the first request is repeated.
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The timeout of a response that the command can do without, in milliseconds, and how long it is repeated.
+const BEST_EFFORT_TIMEOUT_MS: u64 = 4_000;
+const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
+/// The least time for a single request.
+const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
+
+/// Parts of the driver's errors that no retry can solve.
+const FATAL_ERRORS: [&str; 2] = ["does not serve", "read-only"];
+
+/// One request at a time, as a machine for the driver.
+#[derive(Default)]
+struct SingleRequestClient {
+    pending: Option<(RequestTarget, Request)>,
+    request_id: u64,
+    is_in_flight: bool,
+    retry_until_ms: u64,
+    /// The timeout of the response.
+    timeout_ms: u64,
+    not_before_ms: u64,
+    outcome: Option<Result<Response, String>>,
+    addresses: Vec<(BrokerId, String, u16)>,
+    known_brokers: BTreeSet<BrokerId>,
+    controller: Option<BrokerId>,
+}
+
+impl Client for SingleRequestClient {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else { return output };
+        if now_ms < self.not_before_ms {
+            output.wake_at_ms = Some(self.not_before_ms);
+            return output;
+        }
+        self.request_id += 1;
+        self.is_in_flight = true;
+        let request = request.clone();
+        output.requests.push(OutgoingRequest {
+            id: self.request_id,
+            to: *to,
+            request,
+            timeout_ms: self.timeout_ms,
+            expects_response: true,
+        });
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        if call != self.request_id {
+            return;
+        }
+        self.is_in_flight = false;
+        match result {
+            RequestResult::Response(response) => {
+                let found = MetadataCache::default().update(&response);
+                self.known_brokers.extend(found.iter().map(|(broker, ..)| *broker));
+                if let Response::Metadata(metadata) = &*response {
+                    self.controller =
+                        Some(BrokerId(metadata.controller_id.0)).filter(|id| self.known_brokers.contains(id));
+                }
+                self.addresses.extend(found);
+                self.pending = None;
+                self.outcome = Some(Ok(*response));
+            }
+            RequestResult::Failed(_) if now_ms < self.retry_until_ms => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            RequestResult::Failed(reason) => {
+                self.pending = None;
+                self.outcome = Some(Err(reason));
+            }
+        }
+    }
+}
+
+/// Whether a request changes nothing, so that it can be repeated.
+fn is_read_only(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::Metadata
+            | ApiKey::ListOffsets
+            | ApiKey::DescribeConfigs
+            | ApiKey::DescribeLogDirs
+            | ApiKey::DescribeQuorum
+            | ApiKey::DescribeCluster
+            | ApiKey::ListPartitionReassignments
+            | ApiKey::DescribeAcls
+            | ApiKey::DescribeUserScramCredentials
+            | ApiKey::DescribeClientQuotas
+    )
+}
+
+/// A connection to a cluster over TCP.
+pub struct TcpTransport {
+    driver: ClientDriver<SingleRequestClient>,
+    runtime: Runtime,
+    started_at: Instant,
+    /// How long one command may repeat requests.
+    timeout: Duration,
+    may_change: bool,
+    /// Continues after the timeout, and reports why.
+    on_long_wait: Option<fn(&str)>,
+    has_warned: bool,
+    /// The last request.
+    last_request: Option<Request>,
+}
+
+impl TcpTransport {
+    /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It does not connect yet.
+    pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
+        TcpTransport::from_driver(ClientDriver::new(SingleRequestClient::default(), bootstrap, client_id))
+    }
+
+    /// A cluster with this access. It does not connect yet.
+    pub fn open(access: ConnectionConfig) -> io::Result<TcpTransport> {
+        let may_change = !access.is_read_only;
+        Ok(TcpTransport {
+            may_change,
+            ..TcpTransport::from_driver(ClientDriver::open(SingleRequestClient::default(), access))?
+        })
+    }
+
+    /// The same, with or without the permission to change the cluster.
+    pub fn with_changes_allowed(self, may_change: bool) -> TcpTransport {
+        TcpTransport { may_change, ..self }
+    }
+
+    /// The same, but waits for the replacement of a failed broker, without a time limit. It reports the reason once.
+    pub fn with_endless_retries(self, warn: fn(&str)) -> TcpTransport {
+        TcpTransport { timeout: RETRY_TIME_MIN, on_long_wait: Some(warn), ..self }
+    }
+
+    fn from_driver(driver: ClientDriver<SingleRequestClient>) -> io::Result<TcpTransport> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (started_at, last_request) = (Instant::now(), None);
+        let (on_long_wait, has_warned) = (None, false);
+        Ok(TcpTransport {
+            driver,
+            runtime,
+            started_at,
+            timeout: COMMAND_TIMEOUT,
+            may_change: true,
+            on_long_wait,
+            has_warned,
+            last_request,
+        })
+    }
+
+    /// Whether the cluster has refused our credentials.
+    pub fn is_auth_failed(&self) -> bool {
+        self.driver.is_auth_failed()
+    }
+
+    fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
+        // If no broker has ever answered, there is probably none.
+        let left = if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
+        self.request_within(to, request, left, REQUEST_TIMEOUT_MS)
+    }
+
+    /// Sends a request, repeats it for `left`, and waits `timeout_ms` for each response.
+    fn request_within(
+        &mut self,
+        to: RequestTarget,
+        request: Request,
+        left: Duration,
+        timeout_ms: u64,
+    ) -> Result<Response, String> {
+        let reads = is_read_only(request.api());
+        let now_ms = self.driver.now_ms();
+        let left_ms = u64::try_from(left.as_millis()).expect("seconds");
+        let client = &mut self.driver.client;
+        client.timeout_ms = timeout_ms;
+        client.retry_until_ms = if reads { now_ms + left_ms } else { 0 };
+        client.not_before_ms = 0;
+        client.pending = Some((to, request));
+        client.outcome = None;
+        let driver = &mut self.driver;
+        self.runtime.block_on(async {
+            loop {
+                driver.step(Duration::from_millis(REQUEST_TIMEOUT_MS)).await;
+                if let Some(outcome) = driver.client.outcome.take() {
+                    return outcome;
+                }
+            }
+        })
+    }
+
+    /// The broker for a request, once its address is known.
+    fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, String> {
+        let changes = to == RequestTarget::Any && !is_read_only(api);
+        let known = &self.driver.client.known_brokers;
+        let found = match to {
+            RequestTarget::Any => !known.is_empty(),
+            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => known.contains(&broker),
+        };
+        // The controller may have moved since the last time.
+        if !found || changes {
+            self.request_with_retries(RequestTarget::Any, MetadataCache::request(Some(&[]), false))?;
+        }
+        let client = &self.driver.client;
+        match to {
+            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker)
+                if !client.known_brokers.contains(&broker) =>
+            {
+                Err(format!("there is no broker {broker}, or it is not running"))
+            }
+            // Brokers with KRaft forward changes to the controller, older ones do not.
+            RequestTarget::Any if changes => Ok(client.controller.map_or(to, RequestTarget::Broker)),
+            _ => Ok(to),
+        }
+    }
+}
+
+impl Transport for TcpTransport {
+    fn open_blocking(&mut self) -> Option<Result<BlockingConnection, String>> {
+        let access = self.driver.config().clone();
+        Some(BlockingConnection::open(ConnectionConfig { is_read_only: !self.may_change, ..access }))
+    }
+
+    fn may_change(&self) -> bool {
+        self.may_change
+    }
+
+    fn kafka_tool_options(&self) -> Option<String> {
+        Some(self.driver.config().kafka_tool_options())
+    }
+
+    fn explain_denial(&self, error: ErrorCode, message: &str) -> Option<String> {
+        let right = rights::denied_right(self.last_request.as_ref()?, error, message)?;
+        Some(right.denial_message(self.driver.config()))
+    }
+
+    fn retry_after_timeout(&mut self, reason: &str) -> bool {
+        // A retry cannot solve these.
+        let is_final = self.is_auth_failed() || FATAL_ERRORS.iter().any(|message| reason.contains(message));
+        let Some(warn) = self.on_long_wait.filter(|_| !is_final) else { return false };
+        if self.started_at.elapsed() > COMMAND_TIMEOUT && !std::mem::replace(&mut self.has_warned, true) {
+            warn(reason);
+        }
+        std::thread::sleep(CONTROLLER_BACKOFF);
+        true
+    }
+
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        self.last_request = Some(request.clone());
+        let changes = to == RequestTarget::Any && !is_read_only(request.api());
+        loop {
+            let found = self.resolve_target(to, request.api())?;
+            match self.request_with_retries(found, request.clone()) {
+                // Until its session ends, a cluster names a controller that has just failed. That one did not get the request, so another one may.
+                Err(_) if changes && self.driver.was_unreachable() && self.wait(CONTROLLER_BACKOFF) => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        let to = self.resolve_target(to, request.api())?;
+        self.request_within(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
+    }
+
+    fn wait(&mut self, pause: Duration) -> bool {
+        let time_left = self.started_at.elapsed() + pause < self.timeout;
+        if time_left {
+            std::thread::sleep(pause);
+        }
+        time_left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use kafka_protocol::messages::api_versions_response::ApiVersion;
+    use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
+    use kafka_protocol::messages::{ApiVersionsResponse, BrokerId as WireBrokerId, MetadataResponse, TopicName};
+    use kafka_protocol::protocol::StrBytes;
+    use kafkarium_command::{Reply, parse_line};
+    use kafkarium_protocol::codec;
+    use std::io::{Read, Write};
+    use std::net::{TcpListener, TcpStream};
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicU16, Ordering};
+
+    /// A broker that knows one topic, and answers only ApiVersions and Metadata. With a `dead_port` port, where nothing listens, the first Metadata
+    /// names a controller there.
+    fn serve(mut stream: TcpStream, port: u16, dead_port: &AtomicU16) {
+        let mut length = [0_u8; 4];
+        while stream.read_exact(&mut length).is_ok() {
+            let mut frame = vec![0_u8; usize::try_from(u32::from_be_bytes(length)).expect("small")];
+            stream.read_exact(&mut frame).expect("a whole frame");
+            let (header, request) = codec::decode_request(Bytes::from(frame)).expect("a request");
+            let response = match request {
+                Request::ApiVersions(_) => {
+                    let api =
+                        |api: ApiKey| ApiVersion::default().with_api_key(api.key()).with_max_version(api.max_version());
+                    let keys = [ApiKey::ApiVersions, ApiKey::Metadata].map(api).to_vec();
+                    Response::ApiVersions(ApiVersionsResponse::default().with_api_keys(keys))
+                }
+                Request::Metadata(_) => {
+                    let broker = |id, port| {
+                        MetadataResponseBroker::default()
+                            .with_node_id(WireBrokerId(id))
+                            .with_host(StrBytes::from_static_str("127.0.0.1"))
+                            .with_port(i32::from(port))
+                    };
+                    let dead_port = Some(dead_port.swap(0, Ordering::Relaxed)).filter(|port| *port > 0);
+                    let brokers = [broker(1, port)].into_iter().chain(dead_port.map(|port| broker(2, port))).collect();
+                    let name = TopicName(StrBytes::from_static_str("orders"));
+                    let topic = MetadataResponseTopic::default().with_name(Some(name));
+                    Response::Metadata(
+                        MetadataResponse::default()
+                            .with_brokers(brokers)
+                            .with_controller_id(WireBrokerId(if dead_port.is_some() { 2 } else { 1 }))
+                            .with_topics(vec![topic]),
+                    )
+                }
+                other => panic!("{other:?}"),
+            };
+            let frame = codec::encode_response(&header, &response).expect("encodes");
+            stream.write_all(&frame.to_bytes()).expect("written");
+        }
+    }
+
+    fn run(line: &str, bootstrap: &str) -> Reply {
+        let mut transport = TcpTransport::new(bootstrap, "test").expect("a runtime");
+        crate::run(&parse_line(line).expect("a command"), &mut transport).expect("for any cluster")
+    }
+
+    fn port_of(listener: &TcpListener) -> u16 {
+        listener.local_addr().expect("an address").port()
+    }
+
+    fn broker(dead_port: u16) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("bound");
+        let (port, dead_port) = (port_of(&listener), Arc::new(AtomicU16::new(dead_port)));
+        std::thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                let dead_port = Arc::clone(&dead_port);
+                std::thread::spawn(move || serve(stream, port, &dead_port));
+            }
+        });
+        format!("127.0.0.1:{port}")
+    }
+
+    #[test]
+    fn an_undelivered_change_is_sent_to_the_next_controller() {
+        // The listener is closed again at once.
+        let dead_port = port_of(&TcpListener::bind("127.0.0.1:0").expect("bound"));
+        let Reply::Failed { reason, .. } = run("topic delete orders", &broker(dead_port)) else { panic!("done") };
+        assert!(reason.contains("does not serve DeleteTopics"), "another one was asked: {reason}");
+    }
+
+    #[test]
+    fn a_silent_address_delays_only_briefly() {
+        let silent = TcpListener::bind("127.0.0.1:0").expect("bound");
+        let addresses = format!("127.0.0.1:{},{}", port_of(&silent), broker(0));
+        assert!(matches!(run("topic list", &addresses), Reply::Done { text, .. } if text.contains("orders")));
+    }
+
+    #[test]
+    fn a_remote_cluster_is_queried_over_tcp() {
+        let bootstrap = broker(0);
+        assert!(matches!(run("topic list", &bootstrap), Reply::Done { text, .. } if text.contains("orders")));
+        let Reply::Failed { reason, .. } = run("config describe broker 7", &bootstrap) else { panic!("done") };
+        assert_eq!(reason, "there is no broker 7, or it is not running");
+        let Reply::Failed { reason, .. } = run("topic delete orders", &bootstrap) else { panic!("done") };
+        assert!(reason.contains("does not serve DeleteTopics"), "{reason}");
+    }
+}

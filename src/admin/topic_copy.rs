@@ -1,0 +1,380 @@
+//! The topics of a copy between clusters: reads their settings and offsets in the source, and creates them in the
+//! target.
+//!
+//! Invariants: a partition without a leader is an error, because the copy would lack it. Settings that the target
+//! refuses are left out and reported, and so are those with which the target would change or refuse copied records.
+//!
+//! Not here: records (`client::copying`) and groups (`groups::list_offsets`).
+
+use super::rights::is_authorization_error;
+use super::topics::{self, EARLIEST, LATEST};
+use super::{AdminError, TIMEOUT_MS, Transport, broker_id, check_error, metadata, send_request, text, with_retries};
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::{
+    CreateTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest, InitProducerIdRequest, ListOffsetsRequest,
+    ProducerId, TransactionalId,
+};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::{TopicPartition, topic_name};
+use kafkarium_command::Reply;
+use kafkarium_command::values::Setting;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+use uuid::Uuid;
+
+/// Kafka's `ConfigResource.Type.TOPIC`.
+const TOPIC: i8 = 2;
+/// Kafka's `DescribeConfigsResponse.ConfigSource.DYNAMIC_TOPIC_CONFIG`: set for the topic itself.
+const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+/// Topics in one request for settings.
+const TOPICS_PER_REQUEST: usize = 200;
+/// The kind of key that is a transactional id.
+const TRANSACTION_KEY_TYPE: i8 = 1;
+/// The default of `max.message.bytes`: a topic's largest batch, in bytes.
+const DEFAULT_MAX_MESSAGE_BYTES: usize = 1_048_588;
+
+/// Settings that are not copied. The first three would change records' timestamps or refuse old records, the others name brokers of one cluster.
+const EXCLUDED_CONFIGS: [&str; 5] = [
+    "message.timestamp.type",
+    "message.timestamp.before.max.ms",
+    "message.timestamp.difference.max.ms",
+    "leader.replication.throttled.replicas",
+    "follower.replication.throttled.replicas",
+];
+
+/// The id, broker count and topics of a cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterInfo {
+    /// Its id, if it reports one.
+    pub id: Option<String>,
+    pub brokers: usize,
+    /// Its topics, by name.
+    pub topics: BTreeMap<String, TopicInfo>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TopicInfo {
+    /// Its id; nil before Kafka 2.8.
+    pub id: Uuid,
+    /// Whether it is internal to the cluster.
+    pub is_internal: bool,
+    /// How many replicas each partition has.
+    pub replicas: usize,
+    /// Each partition with its leader.
+    pub leaders: BTreeMap<i32, Option<i32>>,
+}
+
+/// The settings of a topic.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TopicSettings {
+    /// The settings of the topic itself.
+    pub overrides: Vec<Setting>,
+    /// Its effective `max.message.bytes`.
+    pub max_message_bytes: usize,
+}
+
+impl Default for TopicSettings {
+    /// The defaults of Kafka's brokers.
+    fn default() -> TopicSettings {
+        TopicSettings { overrides: Vec::new(), max_message_bytes: DEFAULT_MAX_MESSAGE_BYTES }
+    }
+}
+
+fn retry_or_message<T>(
+    transport: &mut dyn Transport,
+    attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
+) -> Result<T, String> {
+    with_retries(transport, attempt).map_err(|failure| failure.into_message(transport))
+}
+
+/// The id, brokers and topics of a cluster.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn describe_cluster(transport: &mut dyn Transport) -> Result<ClusterInfo, String> {
+    retry_or_message(transport, |transport| metadata(None, transport)).map(to_cluster_info)
+}
+
+fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
+    let topic = |topic: m::metadata_response::MetadataResponseTopic| {
+        let leader = |id: m::BrokerId| (id.0 >= 0).then_some(id.0);
+        let leaders = topic.partitions.iter().map(|part| (part.partition_index, leader(part.leader_id)));
+        let found = TopicInfo {
+            id: topic.topic_id,
+            is_internal: topic.is_internal,
+            replicas: topic.partitions.iter().map(|part| part.replica_nodes.len()).max().unwrap_or(0),
+            leaders: leaders.collect(),
+        };
+        Some((topic.name?.0.to_string(), found))
+    };
+    ClusterInfo {
+        id: response.cluster_id.map(|id| id.to_string()).filter(|id| !id.is_empty()),
+        brokers: response.brokers.len(),
+        topics: response.topics.into_iter().filter_map(topic).collect(),
+    }
+}
+
+/// The ids of the brokers.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
+    let response = retry_or_message(transport, |transport| metadata(None, transport))?;
+    Ok(response.brokers.iter().map(|broker| broker_id(broker.node_id)).collect())
+}
+
+/// The settings of each of these topics.
+///
+/// # Errors
+/// Why they are unknown.
+pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicSettings>, String> {
+    fetch_settings(names, false, transport)
+}
+
+/// The same without topics whose settings we may not read.
+///
+/// # Errors
+/// Why the others are unknown.
+pub fn visible_settings(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<String, TopicSettings>, String> {
+    fetch_settings(names, true, transport)
+}
+
+fn fetch_settings(
+    names: &[String],
+    skips_denied: bool,
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<String, TopicSettings>, String> {
+    let mut found = BTreeMap::new();
+    for names in names.chunks(TOPICS_PER_REQUEST) {
+        found.extend(retry_or_message(transport, |transport| fetch_settings_chunk(names, skips_denied, transport))?);
+    }
+    Ok(found)
+}
+
+fn fetch_settings_chunk(
+    names: &[String],
+    skips_denied: bool,
+    transport: &mut dyn Transport,
+) -> Result<Vec<(String, TopicSettings)>, AdminError> {
+    let resource = |name: &String| {
+        let resource = DescribeConfigsResource::default().with_resource_type(TOPIC).with_resource_name(text(name));
+        resource.with_configuration_keys(None)
+    };
+    let request = DescribeConfigsRequest::default().with_resources(names.iter().map(resource).collect());
+    let response = send_request!(transport, RequestTarget::Any, DescribeConfigs, request)?;
+    let mut found = Vec::new();
+    for result in response.results {
+        let name = result.resource_name.to_string();
+        if skips_denied && is_authorization_error(ErrorCode::from_code(result.error_code)) {
+            continue;
+        }
+        check_error(&name, result.error_code, result.error_message.as_ref())?;
+        let value = |config: &m::describe_configs_response::DescribeConfigsResourceResult| {
+            Some(Setting { key: config.name.to_string(), value: config.value.as_ref()?.to_string() })
+        };
+        let own =
+            result.configs.iter().filter(|config| config.config_source == DYNAMIC_TOPIC_CONFIG && !config.is_sensitive);
+        let largest = result.configs.iter().find(|config| config.name.as_str() == "max.message.bytes");
+        let largest = largest.and_then(|config| config.value.as_ref()?.parse().ok());
+        found.push((
+            name,
+            TopicSettings {
+                overrides: own.filter_map(value).collect(),
+                max_message_bytes: largest.unwrap_or(DEFAULT_MAX_MESSAGE_BYTES),
+            },
+        ));
+    }
+    Ok(found)
+}
+
+/// Which offset of each partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OffsetSpec {
+    /// The log start offset.
+    Earliest,
+    /// The last stable offset.
+    LastStable,
+    /// The high watermark.
+    HighWatermark,
+    /// The offset of the first record at or after a time, in milliseconds since 1970; −1 if there is none.
+    Timestamp(i64),
+}
+
+/// The offset of every partition of these topics.
+///
+/// # Errors
+/// If a leader is missing or does not report it.
+pub fn list_offsets(
+    names: &[String],
+    spec: OffsetSpec,
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<TopicPartition, i64>, String> {
+    retry_or_message(transport, |transport| {
+        let topics = describe_topics(names, transport)?;
+        try_list_offsets(&topics, spec, transport)
+    })
+}
+
+fn describe_topics(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicInfo>, AdminError> {
+    let mut topics = to_cluster_info(metadata(None, transport)?).topics;
+    topics.retain(|name, _| names.contains(name));
+    match names.iter().find(|name| !topics.contains_key(*name)) {
+        Some(name) => Err(AdminError::new(format!("there is no topic {name}"))),
+        None => Ok(topics),
+    }
+}
+
+fn try_list_offsets(
+    topics: &BTreeMap<String, TopicInfo>,
+    spec: OffsetSpec,
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    let (mark, is_committed) = match spec {
+        OffsetSpec::Earliest => (EARLIEST, false),
+        OffsetSpec::LastStable => (LATEST, true),
+        OffsetSpec::HighWatermark => (LATEST, false),
+        OffsetSpec::Timestamp(at_ms) => (at_ms, true),
+    };
+    let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>> = BTreeMap::new();
+    for (name, topic) in topics {
+        for (part, leader) in &topic.leaders {
+            let without = || AdminError::retriable(format!("{name}-{part} has no leader"));
+            let wanted = ListOffsetsPartition::default().with_partition_index(*part).with_timestamp(mark);
+            by_leader.entry(leader.ok_or_else(without)?).or_default().entry(name).or_default().push(wanted);
+        }
+    }
+    let mut found = BTreeMap::new();
+    for (leader, wanted) in by_leader {
+        let topic = |(name, parts)| ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(parts);
+        let request = ListOffsetsRequest::default()
+            .with_replica_id(m::BrokerId(-1))
+            .with_isolation_level(i8::from(is_committed))
+            .with_topics(wanted.into_iter().map(topic).collect());
+        let response =
+            send_request!(transport, RequestTarget::Broker(broker_id(m::BrokerId(leader))), ListOffsets, request)?;
+        for topic in response.topics {
+            for part in topic.partitions {
+                let at = TopicPartition::new(&topic.name.0, part.partition_index);
+                check_error(&at.to_string(), part.error_code, None)?;
+                found.insert(at, part.offset);
+            }
+        }
+    }
+    Ok(found)
+}
+
+/// Creates a topic with settings of another one. Returns the settings that it does not get.
+///
+/// # Errors
+/// Why it was not created.
+pub fn create_topic(
+    name: &str,
+    partitions: i32,
+    replicas: i16,
+    settings: &[Setting],
+    transport: &mut dyn Transport,
+) -> Result<Vec<Setting>, String> {
+    let fits = |setting: &Setting| match setting.key.as_str() {
+        // No more replicas can be in sync than exist.
+        "min.insync.replicas" => setting.value.parse::<i16>().is_ok_and(|least| least <= replicas),
+        key => !EXCLUDED_CONFIGS.contains(&key),
+    };
+    let (mut wanted, mut left_out): (Vec<Setting>, Vec<Setting>) = settings.iter().cloned().partition(fits);
+    let error = retry_or_message(transport, |transport| validate_create(name, &wanted, transport))?;
+    if error == ErrorCode::InvalidConfig {
+        for setting in std::mem::take(&mut wanted) {
+            let error = retry_or_message(transport, |transport| {
+                validate_create(name, std::slice::from_ref(&setting), transport)
+            })?;
+            (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted }).push(setting);
+        }
+    }
+    match retry_or_message(transport, |transport| {
+        topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
+    })? {
+        Reply::Done { .. } => Ok(left_out),
+        Reply::Failed { reason, .. } => Err(reason),
+    }
+}
+
+/// Validates a topic with these settings.
+fn validate_create(name: &str, settings: &[Setting], transport: &mut dyn Transport) -> Result<ErrorCode, AdminError> {
+    let config = |setting: &Setting| {
+        CreatableTopicConfig::default().with_name(text(&setting.key)).with_value(Some(text(&setting.value)))
+    };
+    let topic = CreatableTopic::default()
+        .with_name(topic_name(name))
+        .with_num_partitions(1)
+        .with_replication_factor(1)
+        .with_configs(settings.iter().map(config).collect());
+    let request =
+        CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_validate_only(true).with_topics(vec![topic]);
+    let response = send_request!(transport, RequestTarget::Any, CreateTopics, request)?;
+    let error = response.topics.first().map_or(ErrorCode::None, |topic| ErrorCode::from_code(topic.error_code));
+    match AdminError::from_code(name, error, None) {
+        failure if failure.is_retriable => Err(failure),
+        _ => Ok(error),
+    }
+}
+
+/// Fences the producers with these transactional ids and aborts their transactions, so that committed offsets are final. Returns the first id that
+/// we may use.
+///
+/// # Errors
+/// Why that is not certain, or that we may use none.
+pub fn fence_producers<'a>(
+    names: &[&'a str],
+    timeout_ms: i32,
+    transport: &mut dyn Transport,
+) -> Result<&'a str, String> {
+    let (mut usable, mut denied) = (None, None);
+    for name in names {
+        match with_retries(transport, |transport| fence_producer(name, timeout_ms, transport)) {
+            Ok(ErrorCode::None) => _ = usable.get_or_insert(*name),
+            Ok(error) => {
+                _ = denied.get_or_insert_with(|| AdminError::from_code(name, error, None).into_message(transport))
+            }
+            Err(failure) => return Err(failure.into_message(transport)),
+        }
+    }
+    usable.ok_or_else(|| denied.unwrap_or_default())
+}
+
+/// No error, or that we may not use the id.
+fn fence_producer(
+    transactional_id: &str,
+    timeout_ms: i32,
+    transport: &mut dyn Transport,
+) -> Result<ErrorCode, AdminError> {
+    let request = FindCoordinatorRequest::default()
+        .with_key_type(TRANSACTION_KEY_TYPE)
+        .with_coordinator_keys(vec![text(transactional_id)]);
+    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let found = response.coordinators.into_iter().next();
+    let found = found.ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    let denied = ErrorCode::TransactionalIdAuthorizationFailed;
+    if found.error_code == denied.code() {
+        return Ok(denied);
+    }
+    check_error(transactional_id, found.error_code, found.error_message.as_ref())?;
+    let request = InitProducerIdRequest::default()
+        .with_transactional_id(Some(TransactionalId(text(transactional_id))))
+        .with_transaction_timeout_ms(timeout_ms)
+        .with_producer_id(ProducerId(-1))
+        .with_producer_epoch(-1);
+    let response = send_request!(transport, RequestTarget::Broker(broker_id(found.node_id)), InitProducerId, request)?;
+    match ErrorCode::from_code(response.error_code) {
+        ErrorCode::ConcurrentTransactions => {
+            Err(AdminError::retriable(format!("{transactional_id}: what was under way is being ended")))
+        }
+        ErrorCode::TransactionalIdAuthorizationFailed => Ok(denied),
+        _ => check_error(transactional_id, response.error_code, None).map(|()| ErrorCode::None),
+    }
+}

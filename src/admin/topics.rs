@@ -1,0 +1,324 @@
+//! `topic list`, `describe`, `create`, `alter`, `delete`.
+//!
+//! Invariants: `create` returns when every partition has a leader, `delete` when the topic is no longer in the
+//! metadata.
+//!
+//! Not here: settings of topics (`configs`) and records (`partitions`).
+
+use super::{
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, format_ids, format_table, metadata, pluralize,
+    send_request, text, wire_broker_id,
+};
+use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use kafka_protocol::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
+use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::{
+    BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ListOffsetsRequest,
+};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::{MetadataCache, topic_name};
+use kafkarium_command::values::{ReplicaAssignment, Setting};
+use kafkarium_command::{ConfigEntity, PartitionArg, Reply};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The timestamps with which ListOffsets requests the first and the next offset.
+pub(super) const EARLIEST: i64 = -2;
+pub(super) const LATEST: i64 = -1;
+
+pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let mut topics = metadata(None, transport)?.topics;
+    topics.retain(|topic| internal || !topic.is_internal);
+    topics.sort_by(|a, b| (a.is_internal, &a.name).cmp(&(b.is_internal, &b.name)));
+    let rows: Vec<Vec<String>> = topics
+        .iter()
+        .map(|topic| {
+            vec![topic_name_of(topic), topic.partitions.len().to_string(), replication_factor(topic).to_string()]
+        })
+        .collect();
+    let data = topics.iter().map(|topic| {
+        json!({
+            "name": topic_name_of(topic),
+            "id": topic.topic_id.to_string(),
+            "partitions": topic.partitions.len(),
+            "replicas": replication_factor(topic),
+            "internal": topic.is_internal,
+        })
+    });
+    let text = if rows.is_empty() {
+        "no topics".to_owned()
+    } else {
+        format_table(&["TOPIC", "PARTITIONS", "REPLICAS"], &rows)
+    };
+    Ok(Reply::with_data(text, Value::Array(data.collect())))
+}
+
+fn topic_name_of(topic: &MetadataResponseTopic) -> String {
+    topic.name.as_ref().map(|name| name.0.to_string()).unwrap_or_default()
+}
+
+fn replication_factor(topic: &MetadataResponseTopic) -> usize {
+    topic.partitions.iter().map(|partition| partition.replica_nodes.len()).max().unwrap_or(0)
+}
+
+/// One topic of the metadata; an error if there is none.
+pub(super) fn find(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
+    let response = metadata(Some(name), transport)?;
+    let topic = response.topics.into_iter().next().ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
+    match ErrorCode::from_code(topic.error_code) {
+        // The topic exists; a partition without a leader reports this itself.
+        ErrorCode::None | ErrorCode::LeaderNotAvailable => Ok(topic),
+        ErrorCode::UnknownTopicOrPartition => Err(AdminError::new(format!("there is no topic {name}"))),
+        error => Err(AdminError::from_code(name, error, None)),
+    }
+}
+
+pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let (mut topic, only) = match (find(name, transport), name.parse::<PartitionArg>()) {
+        (Ok(topic), _) => (topic, None),
+        (Err(_), Ok(partition)) => (find(&partition.topic, transport)?, Some(partition.partition)),
+        (Err(error), Err(_)) => return Err(error),
+    };
+    let name = topic_name_of(&topic);
+    topic.partitions.sort_by_key(|partition| partition.partition_index);
+    if let Some(number) = only {
+        topic.partitions.retain(|partition| partition.partition_index == number);
+        if topic.partitions.is_empty() {
+            return Err(AdminError::new(format!("there is no partition {name}-{number}")));
+        }
+    }
+    let (starts, ends) = offset_ranges(&topic, transport);
+    let mut lines = Vec::new();
+    if only.is_none() {
+        let partitions = pluralize(topic.partitions.len(), "partition");
+        lines.push(format!(
+            "{name} · {partitions} · {} · id {}",
+            pluralize(replication_factor(&topic), "replica"),
+            topic.topic_id
+        ));
+    }
+    let mut data = Vec::new();
+    for partition in &topic.partitions {
+        let number = partition.partition_index;
+        let (start, end) = (starts.get(&number).copied(), ends.get(&number).copied());
+        let shown = |offset: Option<i64>| offset.map_or_else(|| "–".to_owned(), |offset| offset.to_string());
+        lines.push(format!(
+            "{name}-{number} · leader {} · epoch {} · isr {} · replicas {} · offsets {} to {}",
+            format_ids(leader(partition).as_slice()),
+            partition.leader_epoch,
+            format_ids(&partition.isr_nodes),
+            format_ids(&partition.replica_nodes),
+            shown(start),
+            shown(end),
+        ));
+        let list = |brokers: &[WireBrokerId]| brokers.iter().map(|id| id.0).collect::<Vec<_>>();
+        data.push(json!({
+            "partition": number,
+            "leader": leader(partition).first().map(|id| id.0),
+            "leader_epoch": partition.leader_epoch,
+            "isr": list(&partition.isr_nodes),
+            "replicas": list(&partition.replica_nodes),
+            "offline_replicas": list(&partition.offline_replicas),
+            "log_start_offset": start,
+            "high_watermark": end,
+        }));
+    }
+    let mut data =
+        json!({"name": name, "id": topic.topic_id.to_string(), "internal": topic.is_internal, "partitions": data});
+    if only.is_none() {
+        // Without the right to read settings, the rest is still shown.
+        let own = super::configs::topic_overrides(&name, transport).ok();
+        let output = match own.as_deref() {
+            None => "–".to_owned(),
+            Some([]) => "the cluster's".to_owned(),
+            Some(own) => own.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+        };
+        lines.push(format!("settings: {output}"));
+        let map = |own: Vec<Setting>| own.into_iter().map(|setting| (setting.key, Value::String(setting.value)));
+        data["settings"] = own.map_or(Value::Null, |own| Value::Object(map(own).collect()));
+    }
+    Ok(Reply::with_data(lines.join("\n"), data))
+}
+
+/// A value for each partition of these topics, without topics that do not exist.
+fn map_partitions<T>(
+    names: &[String],
+    transport: &mut dyn Transport,
+    extract: impl Fn(&MetadataResponsePartition) -> Option<T>,
+) -> Result<BTreeMap<PartitionArg, T>, AdminError> {
+    let request = MetadataCache::request(Some(names), false);
+    let Request::Metadata(request) = request else { return Ok(BTreeMap::new()) };
+    let response = send_request!(transport, RequestTarget::Any, Metadata, request)?;
+    let mut found = BTreeMap::new();
+    for topic in &response.topics {
+        for part in &topic.partitions {
+            let partition = PartitionArg { topic: topic_name_of(topic), partition: part.partition_index };
+            found.extend(extract(part).map(|output| (partition, output)));
+        }
+    }
+    Ok(found)
+}
+
+/// The replicas of each partition of these topics.
+pub(super) fn replicas(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
+    map_partitions(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
+}
+
+/// The leader of each partition of these topics.
+pub(super) fn leaders(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
+    map_partitions(names, transport, |part| leader(part).first().map(|id| BrokerId(id.0)))
+}
+
+fn leader(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
+    Some(partition.leader_id).filter(|id| id.0 >= 0).into_iter().collect()
+}
+
+/// The first and the next offset of every partition whose leader answers.
+pub(super) fn offset_ranges(
+    topic: &MetadataResponseTopic,
+    transport: &mut dyn Transport,
+) -> (BTreeMap<i32, i64>, BTreeMap<i32, i64>) {
+    let starts = offsets(topic, EARLIEST, transport);
+    // A leader that did not report the first offset is not asked again.
+    let mut reachable = topic.clone();
+    reachable.partitions.retain(|partition| starts.contains_key(&partition.partition_index));
+    let ends = offsets(&reachable, LATEST, transport);
+    (starts, ends)
+}
+
+/// The first or the next offset of every partition whose leader answers.
+pub(super) fn offsets(
+    topic: &MetadataResponseTopic,
+    timestamp: i64,
+    transport: &mut dyn Transport,
+) -> BTreeMap<i32, i64> {
+    let mut by_leader: BTreeMap<i32, Vec<ListOffsetsPartition>> = BTreeMap::new();
+    for partition in topic.partitions.iter().filter(|partition| partition.leader_id.0 >= 0) {
+        let wanted =
+            ListOffsetsPartition::default().with_partition_index(partition.partition_index).with_timestamp(timestamp);
+        by_leader.entry(partition.leader_id.0).or_default().push(wanted);
+    }
+    let mut found = BTreeMap::new();
+    for (leader, partitions) in by_leader {
+        let topic =
+            ListOffsetsTopic::default().with_name(topic_name(&topic_name_of(topic))).with_partitions(partitions);
+        let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1)).with_topics(vec![topic]);
+        // If a leader does not answer, its offsets are unknown: the rest is still useful.
+        let result = transport.send_best_effort(RequestTarget::Broker(BrokerId(leader)), Request::ListOffsets(request));
+        let Ok(Response::ListOffsets(response)) = result else { continue };
+        let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
+        found.extend(partitions.filter(|part| part.error_code == 0).map(|part| (part.partition_index, part.offset)));
+    }
+    found
+}
+
+pub(super) fn create(
+    name: &str,
+    partitions: Option<i32>,
+    replicas: Option<i16>,
+    assignment: Option<&ReplicaAssignment>,
+    config: &[Setting],
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let by_hand = assignment.iter().flat_map(|assignment| assignment.0.iter().zip(0_i32..)).map(|(brokers, index)| {
+        let brokers = brokers.iter().copied().map(wire_broker_id).collect();
+        CreatableReplicaAssignment::default().with_partition_index(index).with_broker_ids(brokers)
+    });
+    let config = config.iter().map(|setting| {
+        CreatableTopicConfig::default().with_name(text(&setting.key)).with_value(Some(text(&setting.value)))
+    });
+    let topic = CreatableTopic::default()
+        .with_name(topic_name(name))
+        .with_num_partitions(partitions.unwrap_or(-1))
+        .with_replication_factor(replicas.unwrap_or(-1))
+        .with_assignments(by_hand.collect())
+        .with_configs(config.collect());
+    let request = CreateTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let response = send_request!(transport, RequestTarget::Any, CreateTopics, request)?;
+    for topic in &response.topics {
+        check_error(name, topic.error_code, topic.error_message.as_ref())?;
+    }
+    let has_leaders =
+        |topic: &MetadataResponseTopic| topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0);
+    let topic = loop {
+        match find(name, transport) {
+            Ok(topic) if has_leaders(&topic) && !topic.partitions.is_empty() => break topic,
+            // It exists: any error now only means that not every broker knows it yet.
+            _ if transport.wait(RETRY_BACKOFF) => {}
+            _ => return Err(AdminError::new(format!("{name} is created, but not every partition has a leader yet"))),
+        }
+    };
+    let (partitions, replicas) = (topic.partitions.len(), replication_factor(&topic));
+    let output =
+        format!("{name} is created: {}, {}.", pluralize(partitions, "partition"), pluralize(replicas, "replica"));
+    let data = json!({"name": name, "id": topic.topic_id.to_string(), "partitions": partitions, "replicas": replicas});
+    Ok(Reply::with_data(output, data))
+}
+
+/// Increases the partitions of a topic to `wanted`, or only validates this.
+fn create_partitions(
+    name: &str,
+    wanted: i32,
+    validate_only: bool,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    let topic = CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(wanted).with_assignments(None);
+    let request = CreatePartitionsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let response =
+        send_request!(transport, RequestTarget::Any, CreatePartitions, request.with_validate_only(validate_only))?;
+    response.results.iter().try_for_each(|topic| check_error(name, topic.error_code, topic.error_message.as_ref()))
+}
+
+pub(super) fn alter(
+    name: &str,
+    partitions: Option<i32>,
+    config: &[Setting],
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
+    let mut output = Vec::new();
+    if let Some(wanted) = partitions.filter(|_| !config.is_empty()) {
+        // If the partitions are invalid, the settings do not change either.
+        create_partitions(name, wanted, true, transport)?;
+    }
+    if !config.is_empty() {
+        super::configs::set(&ConfigEntity::Topic(name.to_owned()), config, &[], transport)?;
+        output.push(format!("{} changed", pluralize(config.len(), "setting")));
+    }
+    if let Some(wanted) = partitions {
+        create_partitions(name, wanted, false, transport)?;
+        output.push(format!("{wanted} partitions now"));
+    }
+    let data = json!({"name": name, "partitions": partitions, "settings": config.len()});
+    Ok(Reply::with_data(format!("{name}: {}.", output.join(", ")), data))
+}
+
+pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let topic = DeleteTopicState::default().with_name(Some(topic_name(name)));
+    let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
+    let response = send_request!(transport, RequestTarget::Any, DeleteTopics, request)?;
+    for topic in &response.responses {
+        if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
+            return Err(AdminError::new(format!("there is no topic {name}")));
+        }
+        check_error(name, topic.error_code, topic.error_message.as_ref())?;
+    }
+    while find(name, transport).is_ok() {
+        if !transport.wait(RETRY_BACKOFF) {
+            return Err(AdminError::new(format!("{name} is deleted, but not every broker knows it yet")));
+        }
+    }
+    Ok(Reply::with_data(format!("{name} is deleted."), json!({"name": name})))
+}

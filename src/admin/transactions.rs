@@ -1,0 +1,231 @@
+//! `transaction list`, `describe`, `abort`.
+//!
+//! Invariants: `abort` with a transactional id uses its coordinator, which fences the producer. `abort` with a
+//! partition is for hanging transactions, which no coordinator knows (KIP-664). It identifies the transaction by its
+//! first offset, so that it cannot abort another one.
+//!
+//! Not here: transactional producers.
+
+use super::{
+    AdminError, RETRY_BACKOFF, Transport, broker_id, check_error, format_table, metadata, send_request, text,
+    with_retries,
+};
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::describe_producers_request::TopicRequest;
+use kafka_protocol::messages::describe_transactions_response::TransactionState;
+use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use kafka_protocol::messages::{
+    DescribeProducersRequest, DescribeTransactionsRequest, FindCoordinatorRequest, InitProducerIdRequest,
+    ListTransactionsRequest, ProducerId, TransactionalId, WriteTxnMarkersRequest,
+};
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_command::{PartitionArg, Reply, TransactionCommand};
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+
+/// The kind of key that is a transactional id.
+const TRANSACTION_KEY_TYPE: i8 = 1;
+
+/// The longest line, in characters.
+const LINE_CHARS: usize = 80;
+
+/// Runs a command about transactions.
+pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply {
+    let outcome = match command {
+        TransactionCommand::List => with_retries(transport, list),
+        TransactionCommand::Describe { name } => with_retries(transport, |transport| describe(name, transport)),
+        TransactionCommand::Abort { name: Some(name), .. } => {
+            with_retries(transport, |transport| abort(name, transport))
+        }
+        TransactionCommand::Abort { partition, start_offset, .. } => match (partition, start_offset) {
+            (Some(partition), Some(start)) => {
+                with_retries(transport, |transport| abort_hanging(partition, *start, transport))
+            }
+            _ => Err(AdminError::new("name a transactional id, or --partition and --start-offset")),
+        },
+    };
+    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+}
+
+fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let mut found = Vec::new();
+    for broker in metadata(None, transport)?.brokers {
+        let to = RequestTarget::Broker(broker_id(broker.node_id));
+        let response = send_request!(transport, to, ListTransactions, ListTransactionsRequest::default())?;
+        check_error(&format!("broker {}", broker.node_id.0), response.error_code, None)?;
+        found.extend(response.transaction_states.into_iter().map(|state| (state, broker.node_id.0)));
+    }
+    found.sort_by(|(a, _), (b, _)| a.transactional_id.cmp(&b.transactional_id));
+    let rows: Vec<Vec<String>> = found
+        .iter()
+        .map(|(state, coordinator)| {
+            vec![
+                state.transactional_id.to_string(),
+                state.transaction_state.to_string(),
+                state.producer_id.0.to_string(),
+                coordinator.to_string(),
+            ]
+        })
+        .collect();
+    let data = found.iter().map(|(state, coordinator)| {
+        json!({
+            "transactional_id": state.transactional_id.as_str(), "state": state.transaction_state.as_str(),
+            "producer_id": state.producer_id.0, "coordinator": coordinator,
+        })
+    });
+    let data = Value::Array(data.collect());
+    if rows.is_empty() {
+        return Ok(Reply::with_data("no transactional ids", data));
+    }
+    Ok(Reply::with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
+}
+
+fn transactional_id(name: &str) -> TransactionalId {
+    TransactionalId(text(name))
+}
+
+fn coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+    let request =
+        FindCoordinatorRequest::default().with_key_type(TRANSACTION_KEY_TYPE).with_coordinator_keys(vec![text(name)]);
+    let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
+    let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
+    check_error(name, found.error_code, None)?;
+    Ok(broker_id(found.node_id))
+}
+
+fn fetch_state(
+    name: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<TransactionState, AdminError> {
+    let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id(name)]);
+    let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeTransactions, request)?;
+    let found = response.transaction_states.into_iter().next();
+    let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
+    match ErrorCode::from_code(found.error_code) {
+        ErrorCode::TransactionalIdNotFound => Err(AdminError::new(format!("there is no transactional id {name}"))),
+        _ => check_error(name, found.error_code, None).map(|()| found),
+    }
+}
+
+fn partitions_of(state: &TransactionState) -> Vec<String> {
+    let of = |topic: &m::describe_transactions_response::TopicData| {
+        let name = topic.topic.to_string();
+        topic.partitions.iter().map(move |number| format!("{name}-{number}")).collect::<Vec<_>>()
+    };
+    let mut names: Vec<String> = state.topics.iter().flat_map(of).collect();
+    names.sort();
+    names
+}
+
+fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let state = fetch_state(name, coordinator, transport)?;
+    let partitions = partitions_of(&state);
+    let mut lines = vec![format!(
+        "{name}: {} · producer {} · epoch {} · coordinator {coordinator} · timeout {}",
+        state.transaction_state.as_str(),
+        state.producer_id.0,
+        state.producer_epoch,
+        format_duration(u64::try_from(state.transaction_timeout_ms).unwrap_or(0)),
+    )];
+    lines.push(match partitions.is_empty() {
+        true => "no partitions".to_owned(),
+        false => wrap_words("partitions:", &partitions),
+    });
+    let data = json!({
+        "transactional_id": name, "state": state.transaction_state.as_str(), "producer_id": state.producer_id.0,
+        "producer_epoch": state.producer_epoch, "coordinator": coordinator,
+        "timeout_ms": state.transaction_timeout_ms, "started_at_ms": state.transaction_start_time_ms,
+        "partitions": partitions,
+    });
+    Ok(Reply::with_data(lines.join("\n"), data))
+}
+
+/// A heading and words, wrapped at 80 columns.
+fn wrap_words(heading: &str, words: &[String]) -> String {
+    let mut lines = vec![heading.to_owned()];
+    for word in words {
+        let line = lines.last_mut().expect("it begins with one");
+        if line.len() + word.len() < LINE_CHARS {
+            line.push(' ');
+            line.push_str(word);
+        } else {
+            lines.push(format!("  {word}"));
+        }
+    }
+    lines.join("\n")
+}
+
+/// Aborts an open transaction as a restarted producer does.
+fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let coordinator = coordinator(name, transport)?;
+    let state = fetch_state(name, coordinator, transport)?;
+    if state.transaction_state.as_str() != "Ongoing" {
+        let is = state.transaction_state.as_str();
+        return Err(AdminError::new(format!("{name} has no open transaction: it is {is}")));
+    }
+    let request = InitProducerIdRequest::default()
+        .with_transactional_id(Some(transactional_id(name)))
+        .with_transaction_timeout_ms(state.transaction_timeout_ms)
+        .with_producer_id(ProducerId(-1))
+        .with_producer_epoch(-1);
+    loop {
+        let response = send_request!(transport, RequestTarget::Broker(coordinator), InitProducerId, request.clone())?;
+        match ErrorCode::from_code(response.error_code) {
+            // The abort is under way.
+            ErrorCode::ConcurrentTransactions if transport.wait(RETRY_BACKOFF) => {}
+            _ => {
+                check_error(name, response.error_code, None)?;
+                let text = format!("The transaction of {name} is aborted, and its producer fenced.");
+                return Ok(Reply::with_data(
+                    text,
+                    json!({"transactional_id": name, "partitions": partitions_of(&state)}),
+                ));
+            }
+        }
+    }
+}
+
+/// Aborts a transaction in one partition, without its coordinator.
+fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+    let name = partition.to_string();
+    let topics = metadata(Some(&partition.topic), transport)?.topics;
+    let found = topics.iter().flat_map(|topic| &topic.partitions);
+    let found = found.into_iter().find(|found| found.partition_index == partition.partition);
+    let leader = found.ok_or_else(|| AdminError::new(format!("there is no partition {name}")))?.leader_id;
+    if leader.0 < 0 {
+        return Err(AdminError::retriable(format!("{name} has no leader")));
+    }
+    let to = RequestTarget::Broker(broker_id(leader));
+    let topic = TopicRequest::default()
+        .with_name(topic_name(&partition.topic))
+        .with_partition_indexes(vec![partition.partition]);
+    let request = DescribeProducersRequest::default().with_topics(vec![topic]);
+    let response = send_request!(transport, to, DescribeProducers, request)?;
+    let producers = response.topics.into_iter().flat_map(|topic| topic.partitions).next();
+    let producers = producers.ok_or_else(|| AdminError::new(format!("{name} is not described")))?;
+    check_error(&name, producers.error_code, producers.error_message.as_ref())?;
+    let producer = producers.active_producers.iter().find(|producer| producer.current_txn_start_offset == start);
+    let producer = producer.ok_or_else(|| AdminError::new(format!("no transaction of {name} begins at {start}")))?;
+    let topic = WritableTxnMarkerTopic::default()
+        .with_name(topic_name(&partition.topic))
+        .with_partition_indexes(vec![partition.partition]);
+    let marker = WritableTxnMarker::default()
+        .with_producer_id(producer.producer_id)
+        .with_producer_epoch(i16::try_from(producer.producer_epoch).unwrap_or(i16::MAX))
+        .with_coordinator_epoch(producer.coordinator_epoch.max(0))
+        .with_transaction_result(false)
+        .with_topics(vec![topic]);
+    let request = WriteTxnMarkersRequest::default().with_markers(vec![marker]);
+    let response = send_request!(transport, to, WriteTxnMarkers, request)?;
+    let results = response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
+    for result in results {
+        check_error(&name, result.error_code, None)?;
+    }
+    let text = format!("The transaction that begins at {start} in {name} is aborted.");
+    Ok(Reply::with_data(text, json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0})))
+}

@@ -1,0 +1,89 @@
+//! The HTTP API's access to an attached cluster, for example for Prometheus.
+//!
+//! Invariant: an unknown value is missing, not zero.
+//!
+//! Not here: the data (`census`), and the requests (`poller`).
+
+use super::handle::AttachedCluster;
+use super::status::ClusterHealth;
+use kafkarium_command::{Command, CommandExecutor, Reply};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::Value;
+use std::sync::Arc;
+use std::time::Duration;
+
+impl AttachedCluster {
+    /// Access for other programs. From now on everything that can be counted is requested, in view or not.
+    pub fn api(&self) -> Arc<dyn ClusterApi> {
+        self.inner.observed().polls_everything = true;
+        Arc::new(self.clone())
+    }
+}
+
+impl CommandExecutor for AttachedCluster {
+    fn execute(&self, command: Command) -> Reply {
+        let reply = self.execute_command(command);
+        self.refresh();
+        reply
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        let recording = self.inner.observed().recording();
+        recording.to_bytes()
+    }
+
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
+        Ok(self.inner.observed().observer.event_log_json())
+    }
+}
+
+impl ClusterApi for AttachedCluster {
+    fn report(&self, scope: &ReportScope) -> ClusterReport {
+        let (copy, described, addresses, knows_starts) = {
+            let watch = self.inner.observed();
+            let coverage = &watch.poll_status;
+            (
+                watch.observer.clone_for_recording(),
+                coverage.described.clone(),
+                coverage.addresses.clone(),
+                coverage.knows_start_offsets,
+            )
+        };
+        let mut report = copy.report(scope);
+        for broker in &mut report.brokers {
+            broker.address = addresses.get(&BrokerId(broker.id)).cloned();
+        }
+        for partition in &mut report.partitions {
+            partition.log_start = partition.log_start.filter(|start| *start > 0 || knows_starts);
+            for replica in &mut partition.replicas {
+                let has_records = replica.log_end > partition.log_start;
+                replica.bytes = replica.bytes.filter(|bytes| *bytes > 0 || !has_records);
+            }
+        }
+        for group in &mut report.groups {
+            group.members = group.members.take().filter(|_| described.contains(&group.name));
+        }
+        report
+    }
+
+    fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
+        let mut page = EventPage { last_id: after, ..EventPage::default() };
+        self.inner.wait_until(timeout, |watch| {
+            page = watch.observer.events_after(after);
+            page.has_gap || !page.events.is_empty()
+        });
+        page
+    }
+
+    fn set_http_url(&self, url: &str) {
+        self.inner.observed().observer.set_http_url(url);
+    }
+
+    fn check_ready(&self) -> Result<(), String> {
+        match self.status() {
+            (ClusterHealth::Unreachable, _) => Err(format!("{}: no broker answers", self.inner.options.name)),
+            _ => Ok(()),
+        }
+    }
+}

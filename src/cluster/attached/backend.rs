@@ -1,0 +1,215 @@
+//! [`AttachedBackend`]: the console's access to an attached cluster.
+//!
+//! Invariants: no call waits for a broker. A pause freezes the view, not the cluster, and shows its age.
+//!
+//! Not here: the view (`observation`) and commands (`execute`).
+
+use super::execute::unsupported_reason;
+use super::handle::{AttachedCluster, STALE_MS};
+use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
+use kafkarium_command::{
+    Command, CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply, RunLimit, command_docs,
+    complete, parse_line,
+};
+use kafkarium_observer::view::{
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, NewPassword, PredictedEffect, ReadRequest,
+    RequestPreview, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The least time between two runs of the same query: each run reads its topics again.
+const SQL_MIN_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The console's backend for an attached cluster.
+pub struct AttachedBackend {
+    cluster: AttachedCluster,
+    commands: Vec<CommandDoc>,
+    requests: ConsoleRequests,
+    /// When the view was paused, in milliseconds.
+    paused_at_ms: Option<u64>,
+    /// The age that the last view showed, in seconds.
+    shown_age_s: Option<u64>,
+}
+
+/// The commands. Those that an attached cluster cannot execute come last, with the reason.
+fn offered_commands() -> Vec<CommandDoc> {
+    let (mut here, mut elsewhere) = (Vec::new(), Vec::new());
+    for doc in command_docs().into_iter().filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str())) {
+        match parse_line(&doc.example).ok().as_ref().and_then(unsupported_reason) {
+            Some(reason) => elsewhere.push(CommandDoc { summary: format!("Not here: {reason}"), ..doc }),
+            None => here.push(doc),
+        }
+    }
+    here.append(&mut elsewhere);
+    here
+}
+
+impl AttachedBackend {
+    /// Creates a console backend for a cluster.
+    pub fn open(cluster: &AttachedCluster) -> AttachedBackend {
+        AttachedBackend {
+            cluster: cluster.clone(),
+            commands: offered_commands(),
+            requests: ConsoleRequests::default(),
+            paused_at_ms: None,
+            shown_age_s: None,
+        }
+    }
+
+    /// The age of the view, in full seconds.
+    fn age_s(&self) -> Option<u64> {
+        let now_ms = self.cluster.inner.now_ms();
+        let last_response_ms = self.cluster.inner.observed().poll_status.last_response_ms?;
+        Some(now_ms.saturating_sub(self.paused_at_ms.unwrap_or(last_response_ms)) / 1_000)
+    }
+}
+
+impl Drop for AttachedBackend {
+    fn drop(&mut self) {
+        self.requests.close(&self.cluster.inner.workload);
+    }
+}
+
+impl ConsoleBackend for AttachedBackend {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        self.shown_age_s = self.age_s();
+        let now_ms = self.cluster.inner.now_ms();
+        let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();
+        let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
+        let mut watch = self.cluster.inner.observed();
+        let mut view = watch.view(&effective, now_ms);
+        let last_response_ms = watch.poll_status.last_response_ms.unwrap_or(0);
+        drop(watch);
+        let stale_ms =
+            if is_paused { now_ms.saturating_sub(view.at_ms) } else { now_ms.saturating_sub(last_response_ms) };
+        if is_paused || matches!(view.clock, ClockMode::Live { .. }) && stale_ms >= STALE_MS {
+            view.clock = ClockMode::Paused { stale_ms: Some(stale_ms) };
+        }
+        Arc::new(view)
+    }
+
+    fn changed(&mut self) -> ViewChange {
+        let change = self.cluster.inner.observed().observer.change_since_view();
+        let has_aged = self.shown_age_s != self.age_s();
+        if has_aged { change.max(ViewChange::Progress) } else { change }
+    }
+
+    fn submit(&mut self, line: &str) -> CommandId {
+        let done = |summary: &str| CommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
+        match parse_line(line) {
+            Ok(Command::Pause) => {
+                self.paused_at_ms = Some(self.cluster.inner.observed().observer.moment().at_ms);
+                self.requests.reply_now(line, done("The view is paused; the cluster keeps running."))
+            }
+            Ok(Command::Run { far: RunLimit::Unlimited }) => {
+                self.paused_at_ms = None;
+                self.requests.reply_now(line, done("The view runs again."))
+            }
+            Ok(command) => {
+                let cluster = self.cluster.clone();
+                self.requests.spawn_command(line, move || cluster.execute(command).into_outcome())
+            }
+            Err(error) => {
+                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), next: String::new() })
+            }
+        }
+    }
+
+    fn replies(&mut self) -> Vec<CommandReply> {
+        self.requests.replies()
+    }
+
+    fn await_reply(&mut self, limit: Duration) {
+        self.requests.await_reply(limit);
+    }
+
+    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+        self.cluster.consequence(&parse_line(line).ok()?)
+    }
+
+    fn undo_of(&self, _line: &str) -> Option<String> {
+        // Only faults can be undone, and there are none here.
+        None
+    }
+
+    fn preview(&self, line: &str) -> Option<RequestPreview> {
+        self.cluster.preview(&parse_line(line).ok()?)
+    }
+
+    fn refresh(&mut self) {
+        self.cluster.refresh();
+    }
+
+    fn complete(&self, line: &str) -> Completion {
+        complete(line, &self.cluster.inner.observed().observer)
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        self.cluster.recording()
+    }
+
+    fn commands(&self) -> &[CommandDoc] {
+        &self.commands
+    }
+
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        self.cluster.inner.observed().observer.topic_summaries(containing, limit)
+    }
+
+    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+        self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
+    }
+
+    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+        self.requests.open_reader(&self.cluster.inner.workload, request)
+    }
+
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+        self.cluster.inner.workload.poll_tail(tail, limit)
+    }
+
+    fn close_tail(&mut self, tail: TailId) {
+        self.requests.close_tail(&self.cluster.inner.workload, tail);
+    }
+
+    fn send_query(&mut self, line: &str) {
+        self.requests.run_in_background(line, self.cluster.clone());
+    }
+
+    fn poll_query(&mut self) -> Option<(String, Reply)> {
+        self.requests.take_background_reply()
+    }
+
+    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+        let (cluster, new) = (self.cluster.clone(), new.clone());
+        Some(
+            self.requests
+                .spawn_command(&format!("user {}", new.user), move || cluster.set_password(&new).into_outcome()),
+        )
+    }
+
+    fn set_sql_query(&mut self, query: Option<&str>) {
+        let cluster = self.cluster.clone();
+        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.observed().observer.event_log_json()));
+        self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
+    }
+
+    fn sql(&self) -> Option<SqlState> {
+        self.requests.sql_state()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn supported_commands_are_listed_first() {
+        let commands = offered_commands();
+        let place = |name: &str| commands.iter().position(|doc| doc.name == name).expect("a command");
+        assert!(place("topic create") < place("kill") && place("drain") < place("link cut"));
+        assert!(commands[place("kill")].summary.starts_with("Not here: that takes the machines"));
+        assert!(!commands[0].summary.starts_with("Not here"), "{}", commands[0].name);
+    }
+}

@@ -1,0 +1,271 @@
+//! Executes commands on an attached cluster, with Kafka's own requests.
+//!
+//! Invariants: a command that changes the cluster is refused unless the user has allowed changes. A command that is
+//! impossible from outside, such as a fault, is refused with the reason.
+//!
+//! Not here: the requests (`admin`).
+
+use super::handle::AttachedCluster;
+use super::status;
+use kafkarium_admin::Transport;
+use kafkarium_admin::rights::{self, AccessRight};
+use kafkarium_admin::scram_users::{self, DEFAULT_ITERATIONS};
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_command::predicate::PredicateResult;
+use kafkarium_command::{
+    BrokerCommand, BrokerSelector, Command, ConsumeCommand, ElectCommand, Predicate, ProduceCommand, Reply,
+    UserCommand, resolve_selector,
+};
+use kafkarium_observer::view::NewPassword;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_workload::commands::{self, WorkloadClients};
+use serde_json::json;
+use std::time::Duration;
+
+/// How long a command waits for new data before it counts as unknown.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a broker is asked whether it knows of a change.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Why a command cannot run on a cluster that another program hosts; `None`: it can.
+pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
+    Some(match command {
+        Command::Stop { .. }
+        | Command::Kill { .. }
+        | Command::Powerloss { .. }
+        | Command::Wipe { .. }
+        | Command::Suspend { .. }
+        | Command::Resume { .. }
+        | Command::Start { .. }
+        | Command::Restart { .. }
+        | Command::Chaos { .. }
+        | Command::Broker(BrokerCommand::Add | BrokerCommand::Remove { .. })
+        | Command::Disk(_)
+        | Command::Clock(_) => "that takes the machines that its brokers run on",
+        Command::Link(_) | Command::Drop(_) | Command::Message(_) | Command::Break { .. } => {
+            "clients do not see the messages between its brokers"
+        }
+        Command::User(UserCommand::Scram(_)) => return None,
+        Command::Cert(_) | Command::User(_) => {
+            "its certificates and passwords are not ours: `kafkarium users` changes passwords"
+        }
+        Command::Speed { .. }
+        | Command::Step { .. }
+        | Command::Rewind { .. }
+        | Command::Branch
+        | Command::Run { .. } => "kafkarium does not control its clock",
+        Command::Plant { .. } | Command::Elect(ElectCommand::Align) => "only a simulated world can do that",
+        Command::Heal | Command::Undo => "kafkarium has injected no fault there",
+        Command::Demo => "demo data are for a cluster that kafkarium hosts: `produce` writes records",
+        _ => return None,
+    })
+}
+
+/// Whether a command changes the cluster.
+fn is_mutating(command: &Command) -> bool {
+    match command {
+        Command::Wait { .. } | Command::Pause => false,
+        // A consumer in a group commits offsets.
+        Command::Consume(ConsumeCommand::Records(consume)) => consume.membership.group.is_some(),
+        Command::Consume(_) => true,
+        other => !other.is_query(),
+    }
+}
+
+impl AttachedCluster {
+    /// Why changes are not allowed; `None`: they are.
+    pub(super) fn read_only_reason(&self) -> Option<String> {
+        let options = &self.inner.options;
+        let reason = match self.inner.is_locked {
+            true => "its entry in clusters.toml says so",
+            false => "`kafkarium attach --operate` may change it",
+        };
+        (!options.may_change).then(|| format!("{} is read-only here: {reason}", options.name))
+    }
+
+    /// Why a command is refused here.
+    pub(super) fn rejection_reason(&self, command: &Command) -> Option<String> {
+        match unsupported_reason(command) {
+            Some(reason) => Some(format!("{} is not hosted by kafkarium: {reason}", self.inner.options.name)),
+            None => self.read_only_reason().filter(|_| is_mutating(command)),
+        }
+    }
+
+    /// The number of known brokers.
+    pub fn broker_count(&self) -> usize {
+        self.inner.observed().observer.nodes().filter(|(_, only_votes)| !only_votes).count()
+    }
+
+    /// The brokers that a command means now.
+    ///
+    /// # Errors
+    /// If there is none, or it is not known which it is.
+    pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        self.inner.observed().observer.resolve_brokers(selector)
+    }
+
+    /// Waits until the metadata of each of these brokers has a topic, with leaders for this many partitions (`None`: 1). Brokers learn of a change one after
+    /// the other.
+    pub fn wait_for_topic(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
+        let Ok(mut remote) = self.transport() else { return };
+        let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
+        let request = MetadataCache::request(Some(&[topic.to_owned()]), false);
+        for broker in brokers {
+            let is_known =
+                |remote: &mut TcpTransport| match remote.send(RequestTarget::Broker(*broker), request.clone()) {
+                    Ok(Response::Metadata(response)) => {
+                        let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+                        partitions.filter(|partition| partition.leader_id.0 >= 0).count() >= expected
+                    }
+                    // A broker that does not answer misleads no client.
+                    _ => true,
+                };
+            while !is_known(&mut remote) && remote.wait(POLL_INTERVAL) {}
+        }
+    }
+
+    /// Carries out a command, and waits for its result.
+    pub fn execute_command(&self, command: Command) -> Reply {
+        if let Some(reason) = self.rejection_reason(&command) {
+            return Reply::unavailable(reason);
+        }
+        let pinned = resolve_selector(command, |selector| self.resolve_brokers(selector));
+        let command = match pinned {
+            Ok(command) => command,
+            Err(reason) => return Reply::failed(reason),
+        };
+        let mut clients = &self.inner.workload;
+        match &command {
+            Command::Status | Command::Broker(_) => status::cluster_status(self).1,
+            Command::Wait { predicate, within } => {
+                self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
+            }
+            Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
+                let PredicateResult { holds, observed } = predicate.check(&self.inner.observed().observer);
+                match holds {
+                    true => Reply::with_data(format!("{observed}."), json!({ "seen": observed })),
+                    false => Reply::failed(format!("expected {predicate}, but {observed}")),
+                }
+            }),
+            Command::Pipelines { name, tapping } => self.execute_pipelines(name.as_deref(), tapping),
+            Command::Produce(command) => match (commands::execute_produce(&mut clients, command), command) {
+                (reply, ProduceCommand::Records(produce)) => {
+                    self.explain_missing_acl(reply, AccessRight::to_write(&produce.topic), None)
+                }
+                (reply, _) => reply,
+            },
+            Command::Consume(command) => match (commands::execute_consume(&mut clients, command), command) {
+                (reply, ConsumeCommand::Records(consume)) => self.explain_missing_acl(
+                    reply,
+                    AccessRight::to_read(&consume.topic),
+                    consume.membership.group.as_deref(),
+                ),
+                (reply, _) => reply,
+            },
+            other => match self.transport() {
+                Ok(mut remote) => {
+                    if other.cancels_all_moves() {
+                        clients.stop_movers();
+                    }
+                    if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut remote) {
+                        rest.into_iter().for_each(|mover| clients.start_mover(mover));
+                        return reply;
+                    }
+                    kafkarium_admin::run(other, &mut remote).unwrap_or_else(|| {
+                        Reply::failed(format!("`{other}` works only in the console: type it at its `:` prompt"))
+                    })
+                }
+                Err(error) => Reply::failed(error.to_string()),
+            },
+        }
+    }
+
+    /// Lets a user log in with a password.
+    pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
+        match (self.read_only_reason(), self.transport()) {
+            (Some(reason), _) => Reply::unavailable(reason),
+            (None, Ok(mut remote)) => scram_users::run_set_password(new, DEFAULT_ITERATIONS, &mut remote),
+            (None, Err(error)) => Reply::failed(error.to_string()),
+        }
+    }
+
+    /// Names the missing right in a failure, if one is missing.
+    fn explain_missing_acl(&self, reply: Reply, of_topic: AccessRight, group: Option<&str>) -> Reply {
+        match reply {
+            Reply::Failed { reason, exit_code } => {
+                let reason = rights::explain_denial(reason, of_topic, group, &self.inner.options.access);
+                Reply::Failed { reason, exit_code }
+            }
+            done => done,
+        }
+    }
+
+    /// Judges a statement while the data that decides it is requested, after the first responses.
+    fn with_predicate_polled(&self, predicate: &Predicate, evaluate: impl FnOnce() -> Reply) -> Reply {
+        let claim = self.inner.observed().watch_predicate(predicate.clone());
+        self.wait_for_responses();
+        let reply = evaluate();
+        self.inner.observed().unwatch_predicate(claim);
+        reply
+    }
+
+    /// Waits until all requests are answered, for [`RESPONSE_TIMEOUT`] at most.
+    pub(super) fn wait_for_responses(&self) {
+        self.inner.wait_until(RESPONSE_TIMEOUT, |watch| !watch.poll_status.attached.is_loading);
+    }
+
+    fn wait_for_predicate(&self, predicate: &Predicate, within: Duration) -> Reply {
+        let mut last = String::new();
+        let has_come_true = self.inner.wait_until(within, |watch| {
+            let PredicateResult { holds, observed } = predicate.check(&watch.observer);
+            last = observed;
+            holds
+        });
+        match has_come_true {
+            true => Reply::with_data(format!("{last}."), json!({ "seen": last })),
+            false => Reply::timed_out(format!("{predicate} is still false: {last}")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_command::parse_line;
+
+    #[test]
+    fn mutating_commands_are_distinguished_from_queries() {
+        let changes = |line: &str| is_mutating(&parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+        for line in
+            ["status", "topic list", "config describe topic a", "group describe a", "consume a", "quorum describe"]
+        {
+            assert!(!changes(line), "{line}");
+        }
+        for line in [
+            "topic create a",
+            "topic delete a",
+            "config alter topic a --set retention.ms=1",
+            "group delete a",
+            "consume a --group b",
+            "produce a --value x",
+            "elect preferred",
+            "drain 1",
+        ] {
+            assert!(changes(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn commands_that_need_the_host_machine_are_unsupported() {
+        for line in
+            ["kill 1", "suspend 1", "link cut 1 2", "disk full 1", "speed 0.5", "heal", "chaos", "demo", "broker add"]
+        {
+            let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+            assert!(unsupported_reason(&command).is_some(), "{line}");
+        }
+        assert_eq!(unsupported_reason(&parse_line("broker list").expect("a command")), None);
+    }
+}

@@ -1,0 +1,354 @@
+//! Feeds the observer of an attached cluster: responses become reports of its brokers, and the differences between two
+//! responses become events.
+//!
+//! Invariants: an event is reported before the metadata that contains it, as brokers do, so both count as one event. A
+//! cause was observed (a leader that did not answer before it was replaced), never guessed.
+//!
+//! Not here: the resulting view (`observation`).
+
+use super::poller::Poller;
+use super::remote_state::{BROKER_EPOCH, RemoteState};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::group::classic::Rebalance;
+use kafkarium_engine::observe::{
+    BrokerSnapshot, ElectionReason, Event, EventId, EventKind, GroupEvent, LogDetail, QuorumRole,
+};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::observation::{ClockReading, HostNote, Observer};
+use kafkarium_observer::view::{BrokerState, ClockMode, EventKind as Shown};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Why a broker is silent that metadata omits, because the controller fenced it.
+const NOT_LISTED: &str = "the cluster does not name it any more";
+/// This many brokers answer within the first second, even with the smallest budget.
+pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
+/// A client that was given no port.
+const NO_PORT: u16 = 0;
+
+/// What has been reported to the observer.
+#[derive(Debug, Default)]
+pub(super) struct ObserverFeed {
+    image: Arc<MetadataImage>,
+    /// When the reported metadata was received.
+    metadata_ms: Option<u64>,
+    /// The reported state of each broker.
+    states: BTreeMap<BrokerId, BrokerState>,
+    /// The events of brokers that fell silent.
+    silence_events: BTreeMap<BrokerId, EventId>,
+    /// Brokers that have been silent since the first response of the cluster.
+    pub(super) silent_from_start: BTreeSet<BrokerId>,
+    controller: Option<(BrokerId, i32)>,
+    /// The newest reported rebalance of each group, in milliseconds.
+    rebalances: BTreeMap<Arc<str>, u64>,
+}
+
+/// Why a new leader was elected, derived from the previous state of the partition.
+fn election_reason(
+    before: &PartitionState,
+    after: &PartitionState,
+    is_silent: impl Fn(BrokerId) -> bool,
+) -> ElectionReason {
+    let Some(leader) = after.leader else { return ElectionReason::NoneEligible };
+    let had_live_leader = before.leader.is_some_and(|old| !is_silent(old) && old != leader);
+    match () {
+        () if before.isr.contains(&leader) && had_live_leader && after.preferred_leader() == Some(leader) => {
+            ElectionReason::Preferred
+        }
+        () if before.isr.contains(&leader) => ElectionReason::InSync,
+        () if before.elr.contains(&leader) => ElectionReason::EligibleLeaderReplica,
+        // Before it was among those in sync: it may have come back in between.
+        () if before.leader.is_none() && before.isr.is_empty() => ElectionReason::LastKnownLeader,
+        () if !before.replicas.contains(&leader) => ElectionReason::Reassignment,
+        () => ElectionReason::Unclean,
+    }
+}
+
+impl ObserverFeed {
+    /// Reports new responses to the observer.
+    pub(super) fn update_observer(&mut self, poller: &mut Poller, observer: &mut Observer, now_ms: u64, wall_ms: i64) {
+        let clock = ClockMode::Live { speed_permille: 1_000 };
+        observer.set_time(ClockReading { at_ms: now_ms, wall_ms, clock });
+        self.report_nodes(&poller.remote, observer);
+        self.report_liveness(poller, observer);
+        let has_changed = self.report_metadata(poller, observer, now_ms);
+        self.report_controller(&poller.remote, observer, now_ms);
+        for text in std::mem::take(&mut poller.remote.config_changes) {
+            observer.record_host_event(HostNote {
+                kind: Shown::ConfigChanged,
+                text,
+                broker: None,
+                cause: None,
+                is_ongoing: false,
+            });
+        }
+        observer.selected_range();
+        let mut updated = std::mem::take(&mut poller.remote.updated_brokers);
+        if has_changed {
+            // Includes brokers that were not asked yet: a broker without a snapshot counts as starting.
+            updated.extend(self.states.keys());
+        }
+        let is_responding = |broker: &BrokerId| self.states.get(broker).is_some_and(BrokerState::is_responsive);
+        let responding: Vec<BrokerId> = updated.iter().copied().filter(is_responding).collect();
+        for broker in &responding {
+            self.report_rebalances(&poller.remote, observer, *broker);
+        }
+        let groups = responding.iter().filter_map(|broker| poller.remote.groups.get(broker)).flatten();
+        let offset_times = groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
+        observer.set_offsets_reported_at(offset_times.collect());
+        let snapshots: Vec<_> =
+            responding.iter().map(|broker| self.broker_snapshot(&poller.remote, *broker, now_ms)).collect();
+        observer.apply_snapshots(&snapshots);
+        for broker in updated {
+            if let Some(disk) = poller.remote.disks.get(&broker) {
+                observer.set_disk(broker, *disk);
+            }
+        }
+        if has_changed {
+            poller.remote.prune();
+            poller.poll_faster(now_ms);
+        }
+    }
+
+    /// Reports brokers in the metadata or with replicas, and controllers that are not brokers.
+    fn report_nodes(&self, remote: &RemoteState, observer: &mut Observer) {
+        let known: BTreeSet<BrokerId> = observer.nodes().map(|(id, _)| id).collect();
+        for (id, node) in &remote.nodes {
+            if !known.contains(id) {
+                observer.add_broker(*id, node.port);
+            }
+            observer.set_port(*id, node.port);
+        }
+        if Arc::ptr_eq(&remote.image, &self.image) {
+            return;
+        }
+        let hosts: BTreeSet<BrokerId> =
+            remote.image.partitions().flat_map(|(_, _, state)| state.replicas.iter().copied()).collect();
+        for id in hosts.iter().filter(|id| !known.contains(id) && !remote.nodes.contains_key(id)) {
+            observer.add_broker(*id, NO_PORT);
+        }
+        for id in remote.quorum.iter().flat_map(|quorum| quorum.members.keys()) {
+            if !known.contains(id) && !remote.nodes.contains_key(id) && !hosts.contains(id) {
+                observer.add_controller(*id);
+            }
+        }
+    }
+
+    /// Reports which brokers answer.
+    fn report_liveness(&mut self, poller: &Poller, observer: &mut Observer) {
+        let silent = |reason: &str| Some(BrokerState::Silent { reason: reason.to_owned() });
+        let members: Vec<(BrokerId, bool)> = observer.nodes().collect();
+        for (id, is_controller_only) in members {
+            let member = poller.remote.quorum.as_ref().and_then(|quorum| quorum.members.get(&id));
+            let state = match (poller.silent.get(&id), is_controller_only) {
+                (_, true) => match member.map(|member| member.absent_ms) {
+                    Some(Some(_)) => silent("it fetches no metadata"),
+                    Some(None) => Some(BrokerState::Running),
+                    None => None,
+                },
+                (Some(silence), false) => silent(&silence.reason),
+                (None, false) if poller.responding.contains_key(&id) => Some(BrokerState::Running),
+                (None, false) if poller.remote.nodes.get(&id).is_none_or(|node| !node.is_listed) => silent(NOT_LISTED),
+                // Too many to ask at once: the metadata names only brokers that are not fenced.
+                (None, false) if poller.remote.nodes.len() > INITIAL_POLL_BROKERS_MAX => Some(BrokerState::Running),
+                (None, false) => None,
+            };
+            let Some(state) = state else { continue };
+            let before = self.states.get(&id);
+            // A silence with another reason is still the same silence.
+            if before.is_some_and(|before| before.name() == state.name()) {
+                continue;
+            }
+            let was_silent = before.is_some_and(BrokerState::is_dead);
+            let last_response_ms =
+                poller.silent.get(&id).map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
+            observer.set_events_since(before.and(last_response_ms.or(self.metadata_ms)));
+            let event = observer.set_broker_state(id, state.clone(), None);
+            if state.is_dead() {
+                self.silence_events.insert(id, event);
+                self.silent_from_start.extend(before.is_none().then_some(id));
+            } else if was_silent {
+                self.silence_events.remove(&id);
+                self.silent_from_start.remove(&id);
+                let kind = EventKind::BrokerUnfenced { broker: id };
+                self.emit_event(observer, EventId::HOST, None, kind);
+            }
+            observer.set_events_since(None);
+            self.states.insert(id, state);
+        }
+    }
+
+    fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<EventId>, kind: EventKind) {
+        let (id, at) = (observer.next_event_id(source), Instant::from_millis(observer.moment().at_ms));
+        observer.apply_event(&Event { id, cause, at, kind });
+    }
+
+    /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new.
+    fn report_metadata(&mut self, poller: &Poller, observer: &mut Observer, now_ms: u64) -> bool {
+        let remote = &poller.remote;
+        let before = std::mem::replace(&mut self.image, Arc::clone(&remote.image));
+        let metadata_ms = std::mem::replace(&mut self.metadata_ms, remote.metadata_ms);
+        if Arc::ptr_eq(&before, &self.image) || remote.metadata_ms.is_none() {
+            return false;
+        }
+        // What the first metadata contains happened before it.
+        if metadata_ms.is_some() {
+            observer.set_events_since(metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
+            self.report_metadata_changes(&before, poller, observer);
+            observer.set_events_since(None);
+        }
+        observer.set_image(Arc::clone(&self.image));
+        true
+    }
+
+    fn report_metadata_changes(&self, before: &MetadataImage, poller: &Poller, observer: &mut Observer) {
+        let after = &self.image;
+        let delta = MetadataImage::diff(before, after);
+        for topic in delta.removed_topics.values().filter(|topic| !after.topic_ids.contains_key(&topic.name)) {
+            self.emit_event(observer, EventId::HOST, None, EventKind::TopicDeleted { topic: topic.name.clone() });
+        }
+        let new = after.topics.iter().filter(|(id, _)| !before.topics.contains_key(id));
+        for (id, topic) in new {
+            let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+            let kind = EventKind::TopicCreated { topic: topic.name.clone(), id: *id, partitions };
+            self.emit_event(observer, EventId::HOST, None, kind);
+        }
+        let both = |id: &PartitionId| Some((*id, before.partition(*id)?, after.partition(*id)?));
+        let changed: Vec<_> = delta.partitions.iter().filter_map(both).collect();
+        if changed.iter().any(|(_, old, new)| old.leader_epoch != new.leader_epoch) {
+            observer.on_controller_decision();
+        }
+        // New leaders are reported before replicas out of sync.
+        for (id, old, new) in &changed {
+            self.report_leader_change(*id, old, new, poller, observer);
+        }
+        for (id, old, new) in &changed {
+            self.report_replica_changes(*id, old, new, observer);
+        }
+    }
+
+    /// The event that a broker fell silent, if it did.
+    fn silence_event(&self, broker: &BrokerId) -> Option<EventId> {
+        self.silence_events.get(broker).copied()
+    }
+
+    /// Reports a partition's new leader, if it has one.
+    fn report_leader_change(
+        &self,
+        partition: PartitionId,
+        old: &PartitionState,
+        new: &PartitionState,
+        poller: &Poller,
+        observer: &mut Observer,
+    ) {
+        let is_silent =
+            |broker: BrokerId| self.silence_events.contains_key(&broker) || poller.silent.contains_key(&broker);
+        if (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
+            let reason = election_reason(old, new, is_silent);
+            let cause = old.leader.as_ref().and_then(|leader| self.silence_event(leader));
+            let (leader, leader_epoch) = (new.leader, new.leader_epoch);
+            let kind = EventKind::LeaderElected { partition, leader, leader_epoch, reason };
+            self.emit_event(observer, EventId::HOST, cause, kind);
+        }
+    }
+
+    /// Reports changes of a partition's replicas and its ISR.
+    fn report_replica_changes(
+        &self,
+        partition: PartitionId,
+        old: &PartitionState,
+        new: &PartitionState,
+        observer: &mut Observer,
+    ) {
+        let same = |one: &[BrokerId], other: &[BrokerId]| {
+            one.len() == other.len() && one.iter().all(|broker| other.contains(broker))
+        };
+        if !same(&old.isr, &new.isr) {
+            let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
+            let cause = left.into_iter().find_map(|broker| self.silence_event(broker));
+            let (isr, elr, shrunk) = (new.isr.clone(), new.elr.clone(), new.isr.len() < old.isr.len());
+            self.emit_event(observer, EventId::HOST, cause, EventKind::IsrChanged { partition, isr, elr, shrunk });
+        }
+        if old.is_reassigning() && !new.is_reassigning() && !same(&old.replicas, &new.replicas) {
+            let replicas = new.replicas.clone();
+            self.emit_event(observer, EventId::HOST, None, EventKind::ReassignmentDone { partition, replicas });
+        }
+    }
+
+    /// Reports a new controller.
+    fn report_controller(&mut self, remote: &RemoteState, observer: &mut Observer, now_ms: u64) {
+        let Some(quorum) = &remote.quorum else { return };
+        let now = quorum.leader.map(|leader| (leader, quorum.epoch));
+        let known = now.or(self.controller);
+        let before = std::mem::replace(&mut self.controller, known);
+        if let (Some(before), Some((leader, epoch))) = (before, now)
+            && before != (leader, epoch)
+        {
+            observer.set_events_since(self.metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
+            let (from, to) = (QuorumRole::Follower, QuorumRole::Leader);
+            let kind = EventKind::QuorumRole { from, to, epoch, leader: Some(leader), reason: "seen from outside" };
+            self.emit_event(observer, leader, None, kind);
+            observer.set_events_since(None);
+        }
+    }
+
+    /// Reports rebalances between two responses about a group.
+    fn report_rebalances(&mut self, remote: &RemoteState, observer: &mut Observer, broker: BrokerId) {
+        for (name, group) in remote.groups.get(&broker).into_iter().flatten() {
+            let reported_ms = self.rebalances.get(name).copied().unwrap_or(0);
+            let new = group.snapshot.rebalances.iter().filter(|rebalance| rebalance.at.as_millis() > reported_ms);
+            for Rebalance { at, cause, .. } in new {
+                observer.set_events_since(group.before_rebalance_ms);
+                let event = GroupEvent::Rebalancing {
+                    group: name.to_string(),
+                    generation: group.snapshot.generation,
+                    cause: cause.clone(),
+                };
+                let id = observer.next_event_id(broker);
+                observer.apply_event(&Event { id, cause: None, at: *at, kind: EventKind::Group(event) });
+                observer.set_events_since(None);
+                self.rebalances.insert(Arc::clone(name), at.as_millis());
+            }
+        }
+    }
+
+    /// A broker's snapshot, as far as clients can request it.
+    fn broker_snapshot(&self, remote: &RemoteState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
+        let log_detail = remote
+            .producers
+            .as_ref()
+            .filter(|(id, _)| remote.image.partition(*id).is_some_and(|state| state.leader == Some(broker)));
+        let log_detail = log_detail.map(|(partition, producers)| LogDetail {
+            partition: *partition,
+            last_stable_offset: -1,
+            from: 0,
+            batches: Vec::new(),
+            epochs: Vec::new(),
+            producers: producers.clone(),
+            producer_count: producers.len(),
+        });
+        BrokerSnapshot {
+            broker,
+            at: Instant::from_millis(now_ms),
+            broker_epoch: Some(BROKER_EPOCH),
+            is_fenced: false,
+            is_shutting_down: false,
+            quorum: remote.quorum_snapshot(broker),
+            sessions: Vec::new(),
+            image: Arc::clone(&remote.image),
+            bytes_in: 0,
+            records_in: 0,
+            bytes_out: 0,
+            replicas: remote.replica_snapshots(broker),
+            log_detail,
+            groups: remote.groups.get(&broker).into_iter().flatten().map(|(_, group)| group.snapshot.clone()).collect(),
+            requested_groups: None,
+            shares: Vec::new(),
+            transactions: remote.transactions.get(&broker).into_iter().flatten().map(|(_, one)| one.clone()).collect(),
+            parked_requests: 0,
+            next_wake: None,
+        }
+    }
+}

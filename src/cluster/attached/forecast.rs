@@ -1,0 +1,64 @@
+//! Predicts the effect of a command on an attached cluster.
+//!
+//! Invariant: data that is not known yet, or that the cluster refuses, is named as unknown.
+//!
+//! Not here: predictions from known data (`observation::forecast`).
+
+use super::handle::{AttachedCluster, ObservedCluster};
+use kafkarium_command::{Command, GroupCommand, TopicCommand};
+use kafkarium_observer::view::{PredictedEffect, Severity};
+
+impl AttachedCluster {
+    /// What a command would do now, or why it is refused.
+    pub(super) fn consequence(&self, command: &Command) -> Option<PredictedEffect> {
+        if let Some(reason) = self.rejection_reason(command) {
+            return Some(PredictedEffect { severity: Severity::Refused, text: format!("{reason}.") });
+        }
+        let watch = self.inner.observed();
+        match watch.unknown_data_warning(command) {
+            Some((severity, text)) => Some(PredictedEffect { severity, text }),
+            None => watch.observer.predict_effect(command),
+        }
+    }
+}
+
+impl ObservedCluster {
+    /// The warning for a command that concerns unknown data.
+    fn unknown_data_warning(&self, command: &Command) -> Option<(Severity, String)> {
+        match command {
+            command if command.may_expire_records() => {
+                let text = "The cluster then deletes records beyond the new limit. Nothing restores them.";
+                Some((Severity::Severe, text.to_owned()))
+            }
+            Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
+            Command::Topic(
+                TopicCommand::Delete { name }
+                | TopicCommand::Alter { name, .. }
+                | TopicCommand::DeleteRecords { partition: kafkarium_command::PartitionArg { topic: name, .. }, .. },
+            ) if !self.poll_status.knows_topics => {
+                Some((Severity::Notice, format!("Whether there is a topic {name} is not known yet.")))
+            }
+            _ => None,
+        }
+    }
+
+    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(Severity, String)> {
+        let (name, effect) = match command {
+            GroupCommand::Delete { name } => (name, "is removed"),
+            GroupCommand::Reset { name, .. } => (name, "is overwritten"),
+            GroupCommand::List | GroupCommand::Describe { .. } => return None,
+        };
+        let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == **name);
+        match is_listed {
+            false if !self.poll_status.knows_groups => Some((
+                Severity::Notice,
+                format!("What {name} has committed {effect}. How much that is is not known yet."),
+            )),
+            true if !self.poll_status.committed.contains(name.as_str()) => Some((
+                Severity::Severe,
+                format!("What {name} has committed {effect}. How much that is is not known yet."),
+            )),
+            _ => None,
+        }
+    }
+}

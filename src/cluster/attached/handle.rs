@@ -1,0 +1,521 @@
+//! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
+
+use super::feed::ObserverFeed;
+use super::poller::{PollScope, Poller, WatchedPredicate};
+use super::remote_state::{GroupKind, MIN_ISR, RemoteBroker};
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::net::address::{Address, format_host_port};
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_admin::reassignment::Reassigner;
+use kafkarium_admin::rights::AccessRight;
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_admin::wall_ms;
+use kafkarium_command::Predicate;
+use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::recorder::Recorder;
+use kafkarium_observer::observation::{GroupLag, HostNote, Observer, ObserverConfig};
+use kafkarium_observer::view::{
+    AttachedStatus, Capabilities, ClusterView, DataKind, EventKind, GroupState, GroupsView, SettingSource,
+    TopicSetting, TopicsView, ViewRequest,
+};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_workload::Workload;
+use kafkarium_workload::commands::WorkloadClients;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{Duration, Instant};
+use tokio::runtime::Runtime;
+
+/// The observer receives new data at least this often.
+const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a caller waits for the first view if no broker answers.
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The view is old after this long without any response, in milliseconds.
+pub(super) const STALE_MS: u64 = 8_000;
+/// At most this many groups are checked for the users of a topic.
+const GROUPS_MAX: usize = 100;
+/// Kafka's default of `group.min.session.timeout.ms`.
+const MIN_SESSION_MS: u64 = 6_000;
+
+/// How to observe a cluster.
+#[derive(Debug, Clone)]
+pub struct AttachOptions {
+    /// How it is reached, and whether its entry in `clusters.toml` forbids every change.
+    pub access: ConnectionConfig,
+    /// What the cluster is called here; empty: the first of its addresses.
+    pub name: String,
+    /// At most this many requests per second are sent to observe it.
+    pub budget: u32,
+    /// Whether commands may change it, unless that is forbidden.
+    pub may_change: bool,
+}
+
+/// Which data the poller has received so far, and other state that the observer does not hold.
+#[derive(Default)]
+pub(super) struct PollStatus {
+    /// How the cluster is seen.
+    pub(super) attached: AttachedStatus,
+    /// The right that would show a part that is missing.
+    pub(super) missing_rights: BTreeMap<DataKind, AccessRight>,
+    /// When a broker last answered.
+    pub(super) last_response_ms: Option<u64>,
+    settings: BTreeMap<String, Arc<[TopicSetting]>>,
+    /// Groups whose members are known.
+    pub(super) described: BTreeSet<Arc<str>>,
+    /// Groups whose committed offsets are known, or that have none.
+    pub(super) committed: BTreeSet<Arc<str>>,
+    /// Every coordinator has listed its groups since groups came into view.
+    pub(super) knows_groups: bool,
+    /// A broker has returned the list of topics.
+    pub(super) knows_topics: bool,
+    /// Where clients reach each broker.
+    pub(super) addresses: BTreeMap<BrokerId, String>,
+    /// Every leader of a log in view has returned its log start offset.
+    pub(super) knows_start_offsets: bool,
+    /// Topics in view whose log sizes are not known.
+    unsized_topics: BTreeSet<String>,
+    /// How many requests were sent.
+    pub(super) sent: u64,
+    /// Every broker in the metadata has answered once, or counts as silent.
+    pub(super) is_complete: bool,
+    /// Every address has failed: no broker answers there, or none accepts us.
+    is_unreachable: bool,
+}
+
+/// The observer, its recorded past, and which data is wanted next.
+pub(super) struct ObservedCluster {
+    servers: String,
+    pub(super) observer: Observer,
+    recorder: Recorder,
+    feed: ObserverFeed,
+    pub(super) poll_status: PollStatus,
+    scope: PollScope,
+    /// The groups in view are those with the greatest lag.
+    sorts_by_lag: bool,
+    /// Everything is counted, in view or not: another program may ask.
+    pub(super) polls_everything: bool,
+    /// All groups are requested until then: the user may delete what they use.
+    pub(super) all_groups_until_ms: u64,
+    /// The group that the previewed command changes: it is polled, however many others there are.
+    pub(super) previewed_group: Option<Arc<str>>,
+    /// Everything in view has to be requested at once.
+    needs_refresh: bool,
+    /// Statements that callers wait for: their data is requested, in view or not.
+    predicates: Vec<WatchedPredicate>,
+    last_predicate_id: u64,
+}
+
+pub(super) struct AttachedInner {
+    pub(super) options: AttachOptions,
+    /// The entry in `clusters.toml` forbids every change.
+    pub(super) is_locked: bool,
+    pub(super) workload: Workload,
+    observed: Mutex<ObservedCluster>,
+    /// Wakes callers that wait for new data, which arrives every [`UPDATE_INTERVAL`].
+    updated: Condvar,
+    started_at: Instant,
+    runtime: Option<Runtime>,
+}
+
+impl AttachedInner {
+    pub(super) fn observed(&self) -> MutexGuard<'_, ObservedCluster> {
+        self.observed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits until a condition on the view holds, for `limit` at most. Returns whether it does.
+    pub(super) fn wait_until(&self, limit: Duration, mut condition: impl FnMut(&mut ObservedCluster) -> bool) -> bool {
+        let waited = self.updated.wait_timeout_while(self.observed(), limit, |observed| !condition(observed));
+        !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+    }
+
+    pub(super) fn now_ms(&self) -> u64 {
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
+}
+
+impl Drop for AttachedInner {
+    fn drop(&mut self) {
+        self.workload.shut_down();
+        // The last handle may go in a task of the runtime itself.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// A handle to an existing Kafka cluster that is observed and operated through client requests.
+#[derive(Clone)]
+pub struct AttachedCluster {
+    pub(super) inner: Arc<AttachedInner>,
+}
+
+fn observer_setup(options: &AttachOptions) -> ObserverConfig {
+    let can = Capabilities { pause: true, recall: true, refresh: true, sql: true, ..Capabilities::default() };
+    ObserverConfig {
+        name: options.name.clone(),
+        bootstrap_servers: options.access.bootstrap_servers(),
+        can,
+        quit_loses: None,
+        utc_offset_s: 0,
+        // The settings that a broker returns replace these.
+        cluster: ClusterConfig::preset(Timing::Kafka, "", 1),
+        brokers: Vec::new(),
+    }
+}
+
+impl AttachedCluster {
+    /// Starts to observe a cluster, without waiting for a broker.
+    ///
+    /// # Errors
+    /// If the operating system gives no threads.
+    pub fn open(options: AttachOptions) -> io::Result<AttachedCluster> {
+        let first = options.access.addresses.first().map(Address::to_string).unwrap_or_default();
+        let name = if options.name.is_empty() { first } else { options.name.clone() };
+        let is_locked = options.access.is_read_only;
+        let may_change = options.may_change && !is_locked;
+        let access = ConnectionConfig { is_read_only: !may_change, ..options.access };
+        let options = AttachOptions { access, name, may_change, ..options };
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+        let handle = runtime.handle().clone();
+        let driver = {
+            let _context = runtime.enter();
+            ClientDriver::open(Poller::new(options.budget), options.access.clone())
+        };
+        let observed = ObservedCluster {
+            servers: options.access.bootstrap_servers(),
+            observer: Observer::for_attached(observer_setup(&options)),
+            recorder: Recorder::default(),
+            feed: ObserverFeed::default(),
+            poll_status: PollStatus {
+                attached: AttachedStatus {
+                    may_change,
+                    is_locked,
+                    is_insecure: options.access.is_insecure(),
+                    needs_config: options.access.tls.is_some() || options.access.account.is_some(),
+                    ..AttachedStatus::default()
+                },
+                ..PollStatus::default()
+            },
+            scope: PollScope::default(),
+            sorts_by_lag: false,
+            polls_everything: false,
+            all_groups_until_ms: 0,
+            previewed_group: None,
+            needs_refresh: false,
+            predicates: Vec::new(),
+            last_predicate_id: 0,
+        };
+        let inner = Arc::new(AttachedInner {
+            workload: Workload::with_config(handle.clone(), options.access.clone(), MIN_SESSION_MS),
+            options,
+            is_locked,
+            observed: Mutex::new(observed),
+            updated: Condvar::new(),
+            started_at: Instant::now(),
+            runtime: Some(runtime),
+        });
+        handle.spawn(poll_loop(Arc::downgrade(&inner), driver));
+        if may_change {
+            // The program that started moves may have ended before them.
+            (&inner.workload).start_mover(Reassigner::watch_only());
+        }
+        Ok(AttachedCluster { inner })
+    }
+
+    /// Requests everything in view at once.
+    pub fn refresh(&self) {
+        let mut observed = self.inner.observed();
+        observed.needs_refresh = true;
+        observed.poll_status.attached.is_loading = true;
+    }
+
+    /// Waits until every broker in the metadata has answered once or counts as silent, for `limit` at most. Returns false if none has answered.
+    pub fn wait_for_brokers(&self, limit: Duration) -> bool {
+        let started_at = Instant::now();
+        self.inner.wait_until(limit, |observed| {
+            observed.poll_status.is_complete
+                || observed.poll_status.is_unreachable && started_at.elapsed() >= UNREACHABLE_TIMEOUT
+        });
+        self.inner.observed().poll_status.last_response_ms.is_some()
+    }
+
+    /// A client for any request.
+    pub(super) fn transport(&self) -> io::Result<TcpTransport> {
+        let options = &self.inner.options;
+        Ok(TcpTransport::open(options.access.clone())?.with_changes_allowed(options.may_change))
+    }
+}
+
+/// Observes the cluster until its last handle is dropped.
+async fn poll_loop(inner: Weak<AttachedInner>, mut driver: ClientDriver<Poller>) {
+    let mut updated_at = None::<Instant>;
+    loop {
+        {
+            let Some(inner) = inner.upgrade() else { break };
+            if std::mem::take(&mut inner.observed().needs_refresh) {
+                driver.client.refresh();
+                // Callers that wait learn at once that responses are awaited.
+                updated_at = None;
+            }
+            if updated_at.is_none_or(|at| at.elapsed() >= UPDATE_INTERVAL) {
+                updated_at = Some(Instant::now());
+                inner.workload.set_clock(inner.now_ms());
+                let mut observed = inner.observed();
+                observed.update(&mut driver.client, &inner.workload, inner.now_ms());
+                let scope = observed.poll_scope(inner.now_ms());
+                drop(observed);
+                inner.updated.notify_all();
+                driver.client.set_scope(scope);
+            }
+        }
+        driver.step(UPDATE_INTERVAL).await;
+    }
+    driver.finish().await;
+}
+
+impl ObservedCluster {
+    /// Takes in new responses, and the results of our own loads.
+    fn update(&mut self, poller: &mut Poller, workload: &Workload, now_ms: u64) {
+        poller.remote.set_generations(&workload.generations());
+        self.feed.update_observer(poller, &mut self.observer, now_ms, wall_ms());
+        if workload.take_throttles_cleared() {
+            let text = "throttles that an earlier move had left are removed".to_owned();
+            self.observer.record_host_event(HostNote {
+                kind: EventKind::ConfigChanged,
+                text,
+                broker: None,
+                cause: None,
+                is_ongoing: false,
+            });
+        }
+        let deleted = self.observer.take_deleted_topics();
+        if deleted.is_empty() {
+            self.observer.set_ledger(workload.ledger());
+        }
+        deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
+        self.recorder.record(&self.observer);
+        let scope = self.poll_scope(now_ms);
+        let (remote, poll_status) = (&poller.remote, &mut self.poll_status);
+        poll_status.last_response_ms =
+            poller.responding.values().copied().chain(remote.metadata_ms).max().or(poll_status.last_response_ms);
+        poll_status.sent = poller.sent;
+        poll_status.attached.is_loading = !poller.is_settled(&scope);
+        poll_status.attached.missing = remote.unavailable.values().cloned().collect();
+        poll_status.missing_rights.clone_from(&remote.missing_rights);
+        poll_status.attached.silent_from_start = self.feed.silent_from_start.iter().copied().collect();
+        let is_silent =
+            poll_status.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
+        poll_status.attached.connection_errors =
+            if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
+        let is_known = |id: &_| poller.responding.contains_key(id) || poller.silent.contains_key(id);
+        poll_status.is_complete = remote.metadata_ms.is_some()
+            && remote.nodes.keys().all(is_known)
+            && (remote.quorum.is_some() || remote.unavailable.contains_key(&DataKind::Quorum))
+            && (remote.reassignment_count.is_some() || remote.unavailable.contains_key(&DataKind::Reassignments));
+        poll_status.is_unreachable = poll_status.last_response_ms.is_none() && poller.is_unreachable();
+        poll_status.settings.clone_from(&remote.settings);
+        let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
+        poll_status.described = groups.map(|(name, _)| Arc::clone(name)).collect();
+        let groups = remote
+            .groups
+            .values()
+            .flatten()
+            .filter(|(_, group)| group.offsets_ms.is_some() || group.kind == GroupKind::Other);
+        poll_status.committed = groups.map(|(name, _)| Arc::clone(name)).collect();
+        (poll_status.knows_groups, poll_status.knows_topics) = (poller.knows_groups(), remote.metadata_ms.is_some());
+        if self.polls_everything {
+            let address = |(id, node): (&BrokerId, &RemoteBroker)| (*id, format_host_port(&node.host, node.port));
+            poll_status.addresses = remote.nodes.iter().map(address).collect();
+            poll_status.knows_start_offsets = remote.knows_start_offsets();
+        }
+        poll_status.unsized_topics =
+            self.scope.topics.iter().filter(|name| !remote.knows_sizes(name)).cloned().collect();
+    }
+
+    /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
+    pub(super) fn watch_predicate(&mut self, predicate: Predicate) -> u64 {
+        self.last_predicate_id += 1;
+        self.predicates.push(WatchedPredicate { id: self.last_predicate_id, predicate });
+        // No response has arrived since.
+        self.poll_status.attached.is_loading = true;
+        self.last_predicate_id
+    }
+
+    /// Stops polling for a predicate of `watch_predicate`.
+    pub(super) fn unwatch_predicate(&mut self, number: u64) {
+        self.predicates.retain(|watched| watched.id != number);
+    }
+
+    /// The data that is wanted now.
+    fn poll_scope(&mut self, now_ms: u64) -> PollScope {
+        if self.polls_everything {
+            let partitions = self.observer.partition_ids();
+            let groups = Some(self.observer.group_names(usize::MAX));
+            return PollScope {
+                partitions,
+                groups,
+                quorum: true,
+                predicates: self.predicates.clone(),
+                ..self.scope.clone()
+            };
+        }
+        let mut partitions = self.observer.partitions_to_poll();
+        if now_ms < self.all_groups_until_ms {
+            let mut names = self.observer.group_names(GROUPS_MAX);
+            if let Some(name) = self.previewed_group.as_ref().filter(|name| !names.contains(name)) {
+                names.push(Arc::clone(name));
+                names.sort();
+            }
+            self.scope.groups = Some(names);
+        }
+        partitions.extend(
+            self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
+        );
+        partitions.sort();
+        partitions.dedup();
+        let mut groups = self.scope.groups.clone();
+        for group in self.predicates.iter().filter_map(|watched| watched.predicate.group()) {
+            let groups = groups.get_or_insert_default();
+            if !groups.iter().any(|known| **known == *group) {
+                groups.push(group.into());
+                groups.sort();
+            }
+        }
+        let beyond = if self.sorts_by_lag { self.observer.group_names(usize::MAX) } else { Vec::new() };
+        let offscreen_groups: Vec<Arc<str>> =
+            beyond.into_iter().filter(|name| !groups.iter().flatten().any(|shown| shown == name)).collect();
+        let ends = match offscreen_groups.is_empty() {
+            true => self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[])),
+            // The greatest lag follows only from the ends of all logs.
+            false => self.observer.partition_ids(),
+        };
+        PollScope {
+            partitions,
+            ends,
+            groups,
+            offscreen_groups,
+            predicates: self.predicates.clone(),
+            ..self.scope.clone()
+        }
+    }
+
+    /// The recording up to now.
+    pub(super) fn recording(&self) -> Recording {
+        self.recorder.recording(&self.observer)
+    }
+
+    /// The present, or the moment of the recording that is wanted.
+    pub(super) fn view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
+        let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.observer, request, at_ms));
+        let is_present = past.is_none();
+        let mut view = past.unwrap_or_else(|| {
+            let recorded = self.recorder.range_until_now();
+            ClusterView { recorded, ..self.observer.view(request) }
+        });
+        if is_present {
+            self.update_scope(request, &view);
+        }
+        view.groups.iter_mut().for_each(|groups| self.mask_unknown_groups(groups, is_present));
+        view.topics.iter_mut().for_each(|topics| self.mask_unknown_topics(topics));
+        if let Some(xray) = &mut view.partition_detail {
+            // If the cluster does not return `min.insync.replicas`, it counts as 0.
+            let settings = self.poll_status.settings.get(&*xray.name.topic);
+            let least = settings.into_iter().flat_map(|settings| settings.iter()).find(|one| one.name == MIN_ISR);
+            let least = least.and_then(|setting| setting.value.as_ref()?.parse::<usize>().ok()).unwrap_or(0);
+            xray.min_isr = u32::try_from(least.min(xray.replicas.len())).unwrap_or(0);
+        }
+        let last_response_age_ms =
+            self.poll_status.last_response_ms.map(|last_response_ms| now_ms.saturating_sub(last_response_ms));
+        view.host.attached = Some(AttachedStatus { last_response_age_ms, ..self.poll_status.attached.clone() });
+        view
+    }
+
+    /// Remembers what is in view, so that it is requested.
+    fn update_scope(&mut self, request: &ViewRequest, view: &ClusterView) {
+        let groups = view.groups.as_ref().map(|groups| {
+            let detail = groups.detail.iter().map(|detail| Arc::clone(&detail.name));
+            let names: BTreeSet<Arc<str>> = detail.chain(groups.rows.iter().map(|row| Arc::clone(&row.name))).collect();
+            // Sorted by name: a new order in the view is no reason to ask again.
+            names.into_iter().collect()
+        });
+        self.sorts_by_lag = request.groups.as_ref().is_some_and(|request| request.by_lag);
+        let topics = view.topics.iter().flat_map(|topics| {
+            let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
+            detail.chain(topics.rows.iter().map(|row| row.name.to_string()))
+        });
+        let scope = PollScope {
+            partitions: Vec::new(),
+            ends: Vec::new(),
+            offscreen_groups: Vec::new(),
+            detail: request.partition_detail.as_ref().and_then(|request| {
+                let named = kafkarium_command::PartitionArg {
+                    topic: request.partition.topic.to_string(),
+                    partition: request.partition.partition,
+                };
+                self.observer.partition_id(&named)
+            }),
+            transactions: groups.is_some(),
+            groups,
+            topics: topics.collect(),
+            quorum: request.quorum,
+            predicates: Vec::new(),
+        };
+        // What is requested from now on is not answered yet.
+        self.poll_status.attached.is_loading |= self.scope != scope;
+        self.scope = scope;
+    }
+
+    /// Removes unknown values of groups, which would show as zeros.
+    fn mask_unknown_groups(&self, groups: &mut GroupsView, is_present: bool) {
+        let is_denied = |part| self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == part);
+        let is_available = !is_denied(DataKind::Groups) && !is_denied(DataKind::Offsets);
+        for row in &mut groups.rows {
+            if is_present {
+                let has_offsets = self.poll_status.committed.contains(&row.name);
+                let lag = if has_offsets { self.observer.group_lag(&row.name) } else { GroupLag::Pending };
+                row.lag = if let GroupLag::Records(records) = lag { Some(records) } else { None };
+                row.is_lag_awaited = lag == GroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
+            }
+            row.members = row.members.filter(|_| self.poll_status.described.contains(&row.name));
+        }
+    }
+
+    /// Removes unknown values of topics, and adds the settings that the cluster returns.
+    fn mask_unknown_topics(&self, topics: &mut TopicsView) {
+        let has_sizes = !self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == DataKind::Sizes);
+        let is_sized = |name: &str| has_sizes && !self.poll_status.unsized_topics.contains(name);
+        let details = topics.detail.iter_mut().map(|detail| &mut detail.row);
+        for row in topics.rows.iter_mut().chain(details) {
+            row.bytes = row.bytes.filter(|_| is_sized(&row.name));
+            let settings = self.poll_status.settings.get(&*row.name);
+            row.has_settings = settings.is_some();
+            let own = settings.into_iter().flat_map(|settings| settings.iter());
+            let own = own.filter(|setting| setting.set_by == SettingSource::Topic).count();
+            row.changed = u32::try_from(own).unwrap_or(u32::MAX);
+        }
+        let all = has_sizes && topics.rows.iter().all(|row| row.bytes.is_some());
+        topics.own.bytes = topics.own.bytes.filter(|_| all);
+        topics.internal.bytes = topics.internal.bytes.filter(|_| all);
+        if let Some(detail) = &mut topics.detail {
+            detail.settings = match self.poll_status.settings.get(&*detail.row.name) {
+                Some(settings) => settings.to_vec(),
+                None => Vec::new(),
+            };
+        }
+    }
+}
+
+/// The brokers that do not answer, and why.
+fn unresponsive_brokers(poller: &Poller, servers: &str) -> Vec<(String, String)> {
+    let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::RemoteBroker)| {
+        let silence = poller.silent.get(id)?;
+        Some((format!("{}:{}", node.host, node.port), silence.reason.clone()))
+    };
+    let mut all: Vec<(String, String)> = poller.remote.nodes.iter().filter_map(of_broker).collect();
+    if let Some(reason) = poller.bootstrap_error.as_ref().filter(|_| all.is_empty()) {
+        all.push((servers.to_owned(), reason.clone()));
+    }
+    all
+}

@@ -1,0 +1,836 @@
+//! Decides which requests to send to which broker, and when: a state machine like every client, that runs while the cluster is shown.
+//!
+//! Invariants: only data in view is requested, expensive data rarely, and no request is repeated before its response. The budget always holds. A
+//! broker that does not answer gets one small request from time to time, until it answers.
+//!
+//! Not here: connections and API versions (`admin::net`), and the meaning of responses (`remote_state`, `feed`).
+
+mod poll_kind;
+
+use super::budget::RequestBudget;
+use super::feed::INITIAL_POLL_BROKERS_MAX;
+use super::remote_state::{GroupKind, RemoteState};
+use super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
+use kafkarium_admin::net::address::Address;
+use kafkarium_admin::wall_ms;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_command::Predicate;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_observer::view::DataKind;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use poll_kind::PollKind;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// After this long without an answer a broker counts as silent, in milliseconds: several times as long as answers take, within these bounds.
+const TIMEOUT_MS: (u64, u64) = (1_500, 15_000);
+/// ... this many times as long.
+const TIMEOUT_FACTOR: u64 = 4;
+/// Pause before a broker is asked again that has just failed, and one that is silent, in milliseconds.
+const SUSPECT_PROBE_MS: u64 = 100;
+/// A broker that gets no other request for this long gets the small one, in milliseconds.
+const IDLE_PROBE_MS: u64 = 4_000;
+const SILENT_PROBE_MS: u64 = 2_000;
+/// How often changing data is requested, in milliseconds: more often while something happens.
+const FAST_POLL_MS: u64 = 1_000;
+const SLOW_POLL_MS: u64 = 2_000;
+/// How often moves and sizes are requested while partitions move, in milliseconds.
+const REASSIGNMENT_POLL_MS: u64 = 3_000;
+/// Pause between requests for the offsets of two groups, if the cluster returns one group at a time, in milliseconds.
+const NEXT_GROUP_MS: u64 = 100;
+/// How long an event counts as recent, in milliseconds.
+const FAST_POLL_WINDOW_MS: u64 = 30_000;
+/// With up to this many partitions, all metadata is requested each time; with more, less often.
+const FULL_POLL_PARTITIONS_MAX: u64 = 2_000;
+/// Requests to every broker take at most a quarter of the budget, and those for the view a half. The rest is for what comes into view.
+const BROKER_BUDGET_DIVISOR: u64 = 4;
+const VIEW_BUDGET_DIVISOR: u64 = 2;
+/// Topics whose leaders coordinate groups and transactions. Services may hide them.
+const GROUPS_TOPIC: &str = "__consumer_offsets";
+const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// At most this many groups, transactional ids and topics are described.
+const DETAILS_MAX: usize = 100;
+/// A part of the driver's error for an API that a broker does not have.
+const UNSUPPORTED_API_TEXT: &str = "does not serve";
+
+/// A statement that a caller waits for, judged by later responses only.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct WatchedPredicate {
+    /// Unique among all claims.
+    pub(super) id: u64,
+    pub(super) predicate: Predicate,
+}
+
+/// The data in view.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct PollScope {
+    /// Partitions whose offsets are shown.
+    pub(super) partitions: Vec<PartitionId>,
+    /// The partition in the detail view.
+    pub(super) detail: Option<PartitionId>,
+    /// Partitions of which only the end is needed, for the lag of groups.
+    pub(super) ends: Vec<PartitionId>,
+    /// Groups in view, in order; `None`: no groups are.
+    pub(super) groups: Option<Vec<Arc<str>>>,
+    /// Groups that are not in view, and whose offsets are asked for in turn.
+    pub(super) offscreen_groups: Vec<Arc<str>>,
+    /// Transactions are in view.
+    pub(super) transactions: bool,
+    /// Topics whose settings are shown.
+    pub(super) topics: Vec<String>,
+    /// The quorum is in view.
+    pub(super) quorum: bool,
+    /// Statements that callers wait for: their data is requested again, and as often as changing data.
+    pub(super) predicates: Vec<WatchedPredicate>,
+}
+
+/// Why a broker does not answer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct BrokerSilence {
+    pub(super) reason: String,
+    pub(super) since_ms: u64,
+    /// When it answered last.
+    pub(super) last_response_ms: Option<u64>,
+}
+
+/// A request under way.
+struct InFlightPoll {
+    at_ms: u64,
+    kind: PollKind,
+    to: RequestTarget,
+    groups: Vec<Arc<str>>,
+    is_full: bool,
+    /// The first request of its kind since the data came into view.
+    is_first: bool,
+}
+
+/// Polls an attached cluster for the data in view, within a request budget.
+pub(super) struct Poller {
+    pub(super) remote: RemoteState,
+    scope: PollScope,
+    budget: RequestBudget,
+    /// When each was asked last.
+    last_sent_ms: BTreeMap<PollKind, u64>,
+    in_flight: BTreeMap<u64, InFlightPoll>,
+    last_request_id: u64,
+    /// Requests that this cluster does not support.
+    unsupported: BTreeSet<&'static str>,
+    /// How many groups of each broker were described so far.
+    group_cursors: BTreeMap<BrokerId, usize>,
+    /// Clusters before 3.0 are asked for the offsets of one group at a time.
+    one_group_at_a_time: bool,
+    /// Brokers that failed once since they answered last.
+    suspect: BTreeSet<BrokerId>,
+    /// Brokers that do not answer.
+    pub(super) silent: BTreeMap<BrokerId, BrokerSilence>,
+    /// Brokers that answer, and when they did last.
+    pub(super) responding: BTreeMap<BrokerId, u64>,
+    /// Why no broker answers at the configured addresses.
+    pub(super) bootstrap_error: Option<String>,
+    /// How many requests were sent.
+    pub(super) sent: u64,
+    /// How long answers take at the most, of late, in milliseconds.
+    slowest_ms: u64,
+    fast_poll_until_ms: u64,
+    addresses: Vec<(BrokerId, String, u16)>,
+}
+
+impl Poller {
+    /// A new survey with a budget of requests per second.
+    pub(super) fn new(per_second: u32) -> Poller {
+        Poller {
+            remote: RemoteState::default(),
+            scope: PollScope::default(),
+            budget: RequestBudget::new(per_second),
+            last_sent_ms: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            last_request_id: 0,
+            unsupported: BTreeSet::new(),
+            group_cursors: BTreeMap::new(),
+            one_group_at_a_time: false,
+            suspect: BTreeSet::new(),
+            silent: BTreeMap::new(),
+            responding: BTreeMap::new(),
+            bootstrap_error: None,
+            sent: 0,
+            slowest_ms: TIMEOUT_MS.1 / TIMEOUT_FACTOR,
+            fast_poll_until_ms: FAST_POLL_WINDOW_MS,
+            addresses: Vec::new(),
+        }
+    }
+
+    /// Sets the data in view. What was not in view before is requested at once.
+    pub(super) fn set_scope(&mut self, scope: PollScope) {
+        if self.scope == scope {
+            return;
+        }
+        let (before, now) = (&self.scope, &scope);
+        let mut fresh: Vec<fn(&PollKind) -> bool> = Vec::new();
+        let has_new =
+            |now: &[Arc<str>], before: &[Arc<str>]| now.iter().any(|name| before.binary_search(name).is_err());
+        if has_new(now.groups.as_deref().unwrap_or(&[]), before.groups.as_deref().unwrap_or(&[])) {
+            fresh.push(|kind| {
+                matches!(kind, PollKind::ClassicGroups(_) | PollKind::ConsumerGroups(_) | PollKind::CommittedOffsets(_))
+            });
+        }
+        if now.groups.is_some() && before.groups.is_none() {
+            fresh.push(|kind| matches!(kind, PollKind::Groups(_)));
+        }
+        if now.transactions && !before.transactions {
+            fresh.push(|kind| matches!(kind, PollKind::Transactions(_) | PollKind::TransactionDetails(_)));
+        }
+        let is_new_topic =
+            |id: &PartitionId| before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err();
+        if now.topics != before.topics || now.partitions.iter().any(is_new_topic) {
+            fresh.push(|kind| matches!(kind, PollKind::TopicConfigs));
+        }
+        if now.detail != before.detail {
+            fresh.push(|kind| matches!(kind, PollKind::Producers));
+        }
+        if now.quorum && !before.quorum {
+            fresh.push(|kind| matches!(kind, PollKind::Quorum));
+        }
+        if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
+            fresh.push(|kind| {
+                matches!(kind, PollKind::HighWatermarks(_) | PollKind::EndOffsets(_) | PollKind::StartOffsets(_))
+            });
+        }
+        // Leaders of partitions that a group reads, and whose end was not requested.
+        let new = now.ends.iter().filter(|id| before.ends.binary_search(id).is_err());
+        let leaders: BTreeSet<BrokerId> = new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
+        let known = before.predicates.iter().map(|watched| watched.id).max();
+        let predicates: Vec<&WatchedPredicate> =
+            now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
+        let is_fresh = |kind: &PollKind| {
+            fresh.iter().any(|is_fresh| is_fresh(kind))
+                || matches!(kind, PollKind::HighWatermarks(broker) if leaders.contains(broker))
+                || predicates.iter().any(|watched| self.decides(*kind, &watched.predicate))
+        };
+        let fresh: Vec<PollKind> = self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
+        fresh.iter().for_each(|kind| _ = self.last_sent_ms.remove(kind));
+        // Requests under way were sent before the data came into view.
+        self.in_flight.values_mut().for_each(|pending| pending.is_first |= fresh.contains(&pending.kind));
+        self.scope = scope;
+    }
+
+    /// Whether the response to a question decides a statement. Only the brokers that it concerns are asked.
+    fn decides(&self, kind: PollKind, predicate: &Predicate) -> bool {
+        let hosts = |broker: BrokerId| {
+            let named = predicate
+                .partition()
+                .and_then(|named| self.remote.image.topic_by_name(&named.topic)?.partitions.get(&named.partition));
+            named.is_none_or(|state| state.replicas.contains(&broker))
+        };
+        let coordinates = |broker: BrokerId| {
+            let coordinator = predicate.group().and_then(|name| self.remote.coordinator(name));
+            coordinator.is_none_or(|coordinator| coordinator == broker)
+        };
+        kind.decides(predicate)
+            && match kind {
+                // With very many partitions, those in view are enough.
+                PollKind::Metadata => {
+                    predicate.partition().is_none() || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
+                }
+                // With very many brokers, the metadata shows which are alive.
+                PollKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
+                PollKind::HighWatermarks(broker) | PollKind::EndOffsets(broker) | PollKind::StartOffsets(broker) => {
+                    hosts(broker)
+                }
+                PollKind::Groups(broker)
+                | PollKind::ClassicGroups(broker)
+                | PollKind::ConsumerGroups(broker)
+                | PollKind::CommittedOffsets(broker) => coordinates(broker),
+                _ => true,
+            }
+    }
+
+    /// Whether a caller waits for a statement that the response decides.
+    fn is_watched(&self, kind: PollKind) -> bool {
+        self.scope.predicates.iter().any(|watched| self.decides(kind, &watched.predicate))
+    }
+
+    /// Whether a command may wait for the response to this question.
+    fn is_awaited(&self, kind: PollKind) -> bool {
+        kind.is_awaited() || self.is_watched(kind)
+    }
+
+    /// Requests everything at once, within the budget.
+    pub(super) fn refresh(&mut self) {
+        self.last_sent_ms.clear();
+        self.unsupported.clear();
+    }
+
+    /// Requests changing data more often for a while, after an event.
+    pub(super) fn poll_faster(&mut self, now_ms: u64) {
+        self.fast_poll_until_ms = now_ms + FAST_POLL_WINDOW_MS;
+    }
+
+    /// Whether every request for `scope` was answered once, except by silent brokers and for rarely requested data, such as sizes.
+    pub(super) fn is_settled(&self, scope: &PollScope) -> bool {
+        let is_pending = |kind: PollKind| {
+            !self.last_sent_ms.contains_key(&kind)
+                && !self.unsupported.contains(kind.name())
+                && self.is_awaited(kind)
+                && self.build_request(kind).is_some()
+        };
+        let is_known = |broker: &BrokerId| !self.one_group_at_a_time || self.group_without_offsets(*broker).is_none();
+        self.scope == *scope
+            && self.responding.keys().all(is_known)
+            && !self.in_flight.values().any(|pending| pending.is_first && self.is_awaited(pending.kind))
+            && !self.schedule(0).into_iter().any(|(_, kind)| is_pending(kind))
+    }
+
+    /// Whether no broker answers at the configured addresses, and no request is under way.
+    pub(super) fn is_unreachable(&self) -> bool {
+        self.bootstrap_error.is_some() && self.in_flight.is_empty()
+    }
+
+    /// Whether every broker that may coordinate groups has listed them since they are in view.
+    pub(super) fn knows_groups(&self) -> bool {
+        let is_known = |broker: &BrokerId| {
+            let kind = PollKind::Groups(*broker);
+            let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
+            !self.may_lead(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
+        };
+        let is_refused = self.remote.unavailable.contains_key(&DataKind::Groups);
+        self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
+    }
+
+    fn partition_count(&self) -> u64 {
+        self.remote.image.topics.values().map(|topic| topic.partitions.len() as u64).sum()
+    }
+
+    /// How often something is asked of every broker, in milliseconds.
+    fn per_broker_period_ms(&self, least_ms: u64) -> u64 {
+        least_ms.max(self.budget.cost_ms(self.remote.nodes.len()) * BROKER_BUDGET_DIVISOR)
+    }
+
+    /// Whether partitions move.
+    fn is_reassigning(&self) -> bool {
+        self.remote.reassignment_count.is_some_and(|moves| moves > 0)
+    }
+
+    /// How often the data in view is requested, in milliseconds: more often while something happens, less often if it takes many requests.
+    fn view_period_ms(&self, now_ms: u64) -> u64 {
+        let (mut leaders, mut hosts) = (BTreeSet::new(), BTreeSet::new());
+        for state in self.scope.partitions.iter().filter_map(|id| self.remote.image.partition(*id)) {
+            leaders.extend(state.leader);
+            hosts.extend(state.replicas.iter().copied());
+        }
+        leaders.extend(self.scope.ends.iter().filter_map(|id| self.remote.image.partition(*id)?.leader));
+        let view_ms = if now_ms < self.fast_poll_until_ms { FAST_POLL_MS } else { SLOW_POLL_MS };
+        view_ms.max(self.budget.cost_ms(leaders.len() + hosts.len()) * VIEW_BUDGET_DIVISOR)
+    }
+
+    /// How often a kind of request is sent, in milliseconds, if data in view is requested every `view_ms`.
+    fn period_ms(&self, kind: PollKind, view_ms: u64) -> u64 {
+        let period_ms = self.base_period_ms(kind, view_ms);
+        let is_seldom = period_ms > view_ms && kind != PollKind::Metadata;
+        if is_seldom && self.is_watched(kind) { self.per_broker_period_ms(view_ms).min(period_ms) } else { period_ms }
+    }
+
+    /// The same while no caller waits for the response.
+    fn base_period_ms(&self, kind: PollKind, view_ms: u64) -> u64 {
+        match kind {
+            // Metadata of very many partitions costs the cluster something.
+            PollKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
+            PollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
+            PollKind::Probe(_) => SILENT_PROBE_MS,
+            PollKind::MetadataInView => view_ms,
+            // Offsets of very many partitions cost it something too.
+            PollKind::HighWatermarks(_) => {
+                let count = self.scope.partitions.len().max(self.scope.ends.len());
+                view_ms * (count as u64 / FULL_POLL_PARTITIONS_MAX + 1)
+            }
+            PollKind::EndOffsets(_) => view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1),
+            PollKind::CommittedOffsets(broker)
+                if self.one_group_at_a_time && self.group_without_offsets(broker).is_some() =>
+            {
+                NEXT_GROUP_MS
+            }
+            PollKind::Quorum if self.scope.quorum => view_ms,
+            PollKind::ClassicGroups(_) | PollKind::ConsumerGroups(_) | PollKind::CommittedOffsets(_) => 2_000,
+            PollKind::TransactionDetails(_) | PollKind::Producers => 2_000,
+            // The user follows the progress of a move.
+            PollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
+            PollKind::LogDirs(_) if self.is_reassigning() => self.per_broker_period_ms(REASSIGNMENT_POLL_MS),
+            PollKind::Groups(_) | PollKind::Transactions(_) => self.per_broker_period_ms(5_000),
+            PollKind::Quorum | PollKind::EligibleLeaders | PollKind::Reassignments => 5_000,
+            PollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
+            PollKind::StartOffsets(_) | PollKind::TopicConfigs => 30_000,
+            PollKind::BrokerConfigs => 60_000,
+        }
+    }
+
+    /// Every kind of request with its due time, the longest overdue first.
+    fn schedule(&self, now_ms: u64) -> Vec<(u64, PollKind)> {
+        let mut kinds = vec![
+            PollKind::Metadata,
+            PollKind::MetadataInView,
+            PollKind::Quorum,
+            PollKind::TopicConfigs,
+            PollKind::BrokerConfigs,
+            PollKind::Producers,
+            PollKind::EligibleLeaders,
+            PollKind::Reassignments,
+        ];
+        let (view_ms, quiet_ms) = (self.view_period_ms(now_ms), self.per_broker_period_ms(IDLE_PROBE_MS));
+        for broker in self.remote.nodes.keys().copied() {
+            if self.silent.contains_key(&broker) || self.suspect.contains(&broker) {
+                kinds.push(PollKind::Probe(broker));
+                continue;
+            }
+            // A broker that gets no other request is probed.
+            let is_quiet =
+                self.responding.get(&broker).is_none_or(|last_response_ms| last_response_ms + quiet_ms < now_ms);
+            if is_quiet || self.is_watched(PollKind::Probe(broker)) {
+                kinds.push(PollKind::Probe(broker));
+            }
+            kinds.extend([
+                PollKind::HighWatermarks(broker),
+                PollKind::EndOffsets(broker),
+                PollKind::StartOffsets(broker),
+                PollKind::LogDirs(broker),
+                PollKind::Groups(broker),
+                PollKind::ClassicGroups(broker),
+                PollKind::ConsumerGroups(broker),
+                PollKind::CommittedOffsets(broker),
+                PollKind::Transactions(broker),
+                PollKind::TransactionDetails(broker),
+            ]);
+        }
+        let is_free = |kind: &PollKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
+        let due = |kind: PollKind| {
+            (self.last_sent_ms.get(&kind).map_or(0, |at_ms| at_ms + self.period_ms(kind, view_ms)), kind)
+        };
+        let mut due_polls: Vec<(u64, PollKind)> = kinds.into_iter().filter(is_free).map(due).collect();
+        due_polls.sort();
+        due_polls
+    }
+
+    /// The partitions in view of which a broker has a replica, by topic.
+    fn hosted_partitions(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
+        self.by_topic(self.scope.partitions.iter(), |state| state.replicas.contains(&broker))
+    }
+
+    /// The partitions of which a broker is the leader, and whose end is needed.
+    fn led_partitions(&self, broker: BrokerId) -> PartitionsByTopic<'_> {
+        let (shown, read) = (&self.scope.partitions, &self.scope.ends);
+        let only_read = read.iter().filter(|id| shown.binary_search(id).is_err());
+        self.by_topic(shown.iter().chain(only_read), |state| state.leader == Some(broker))
+    }
+
+    fn by_topic<'a>(
+        &self,
+        ids: impl Iterator<Item = &'a PartitionId>,
+        is_there: impl Fn(&PartitionState) -> bool,
+    ) -> PartitionsByTopic<'_> {
+        let mut found = PartitionsByTopic::new();
+        for id in ids {
+            let Some(topic) = self.remote.image.topics.get(&id.topic) else { continue };
+            if topic.partitions.get(&id.partition).is_some_and(&is_there) {
+                found.entry(&topic.name).or_default().push(id.partition);
+            }
+        }
+        found
+    }
+
+    /// Whether a broker leads a partition of a topic, or the topic is unknown.
+    fn may_lead(&self, broker: BrokerId, topic: &str) -> bool {
+        let topic = self.remote.image.topic_by_name(topic);
+        topic.is_none_or(|topic| topic.partitions.values().any(|state| state.leader == Some(broker)))
+    }
+
+    /// Whether a request to a broker without failures is under way: any response shows that it is alive.
+    fn awaits_response_from(&self, broker: BrokerId) -> bool {
+        let has_request = self.in_flight.values().any(|pending| pending.to == RequestTarget::Broker(broker));
+        has_request && !self.suspect.contains(&broker) && !self.silent.contains_key(&broker)
+    }
+
+    /// The groups in view of a kind that a broker coordinates.
+    fn groups_in_view(&self, broker: BrokerId, is_of: impl Fn(GroupKind) -> bool) -> Vec<Arc<str>> {
+        let coordinated = self.remote.groups.get(&broker);
+        let names =
+            self.scope.groups.iter().flatten().filter(|name| {
+                coordinated.and_then(|groups| groups.get(&**name)).is_some_and(|group| is_of(group.kind))
+            });
+        let mut names: Vec<Arc<str>> = names.cloned().collect();
+        if names.len() > DETAILS_MAX {
+            // Of more the next ones in turn.
+            let from = self.group_cursors.get(&broker).copied().unwrap_or(0) % names.len();
+            names.rotate_left(from);
+            names.truncate(DETAILS_MAX);
+        }
+        names
+    }
+
+    /// The groups whose offsets a broker is asked for next: those in view, then as many others as fit, in turn.
+    fn next_offset_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
+        let mut names = self.groups_in_view(broker, |_| true);
+        let coordinated = self.remote.groups.get(&broker);
+        let is_here = |name: &&Arc<str>| coordinated.is_some_and(|groups| groups.contains_key(&***name));
+        let beyond: Vec<&Arc<str>> = self.scope.offscreen_groups.iter().filter(is_here).collect();
+        let from = self.group_cursors.get(&broker).copied().unwrap_or(0).checked_rem(beyond.len()).unwrap_or(0);
+        let capacity = DETAILS_MAX.saturating_sub(names.len()).min(beyond.len());
+        names.extend(beyond.iter().cycle().skip(from).take(capacity).map(|name| Arc::clone(name)));
+        names
+    }
+
+    /// A group in view whose committed offsets are not known yet.
+    fn group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
+        let is_pending = |name: &Arc<str>| self.remote.group(name).is_some_and(|group| group.offsets_ms.is_none());
+        self.groups_in_view(broker, |_| true).into_iter().find(is_pending)
+    }
+
+    /// The receiver of requests that any broker answers: always the same one, to keep one connection.
+    fn any_broker(&self) -> RequestTarget {
+        self.broker_after_failures(0)
+    }
+
+    /// Another broker after each failure: a broker may forward a request to a controller that is gone, and wait.
+    fn broker_after_failures(&self, failures: usize) -> RequestTarget {
+        let sure = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
+        let index = failures.checked_rem(sure().count()).unwrap_or(0);
+        sure().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
+    }
+
+    /// The request for a question now, and its receiver; `None`: there is nothing to ask.
+    fn build_request(&self, poll_kind: PollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+        let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
+            (!partitions.is_empty()).then(|| requests::list_offsets(partitions, replica, timestamp))
+        };
+        let about = |names: Vec<Arc<str>>, request: fn(&[Arc<str>]) -> Request| {
+            (!names.is_empty()).then(|| (request(&names), names))
+        };
+        let shows_groups = self.scope.groups.is_some();
+        let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
+        match poll_kind {
+            PollKind::Metadata => alone(self.any_broker(), MetadataCache::request(None, false)),
+            PollKind::MetadataInView => {
+                let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
+                let topics = self.topics_in_view();
+                let is_due = is_large && !topics.is_empty();
+                is_due.then(|| (self.any_broker(), MetadataCache::request(Some(&topics), false), Vec::new()))
+            }
+            PollKind::Probe(broker) => alone(RequestTarget::Broker(broker), MetadataCache::request(Some(&[]), false)),
+            PollKind::HighWatermarks(broker) => {
+                alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
+            }
+            PollKind::EndOffsets(broker) => alone(
+                RequestTarget::Broker(broker),
+                some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, LATEST)?,
+            ),
+            PollKind::StartOffsets(broker) => alone(
+                RequestTarget::Broker(broker),
+                some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
+            ),
+            PollKind::Quorum => {
+                alone(self.broker_after_failures(self.remote.quorum_failures()), requests::describe_quorum())
+            }
+            PollKind::Groups(broker) => {
+                let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
+                let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
+                is_due.then(|| (RequestTarget::Broker(broker), requests::list_groups(), Vec::new()))
+            }
+            PollKind::ClassicGroups(broker) => {
+                let (request, names) =
+                    about(self.groups_in_view(broker, |kind| kind == GroupKind::Classic), requests::describe_groups)?;
+                Some((RequestTarget::Broker(broker), request, names))
+            }
+            PollKind::ConsumerGroups(broker) => {
+                let (request, names) = about(
+                    self.groups_in_view(broker, |kind| kind == GroupKind::Consumer),
+                    requests::describe_consumer_groups,
+                )?;
+                Some((RequestTarget::Broker(broker), request, names))
+            }
+            PollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
+            PollKind::TopicConfigs => {
+                // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.
+                let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
+                let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
+                let mut unique = BTreeSet::new();
+                topics.retain(|name| unique.insert(name.clone()));
+                topics.truncate(DETAILS_MAX);
+                (!topics.is_empty()).then(|| (self.any_broker(), requests::describe_topic_configs(&topics), Vec::new()))
+            }
+            PollKind::BrokerConfigs => {
+                let broker = *self.responding.keys().next()?;
+                alone(RequestTarget::Broker(broker), requests::describe_broker_configs(broker))
+            }
+            PollKind::LogDirs(broker) => {
+                let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
+                let partitions = (!all).then(|| self.hosted_partitions(broker));
+                alone(RequestTarget::Broker(broker), requests::describe_log_dirs(partitions))
+            }
+            PollKind::Reassignments => alone(self.any_broker(), requests::list_reassignments()),
+            poll_kind => self.build_detail_request(poll_kind),
+        }
+    }
+
+    /// [`Poller::build_request`] for what only one screen shows.
+    fn build_detail_request(&self, kind: PollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+        match kind {
+            PollKind::Transactions(broker) => {
+                let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
+                let is_due = self.scope.transactions && (has_some || self.may_lead(broker, TRANSACTIONS_TOPIC));
+                is_due.then(|| (RequestTarget::Broker(broker), requests::list_transactions(), Vec::new()))
+            }
+            PollKind::TransactionDetails(broker) => {
+                let known = self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
+                let open = known.into_iter().flatten().filter(|(_, one)| one.is_open()).map(|(id, _)| Arc::clone(id));
+                let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
+                let request = (!open.is_empty()).then(|| requests::describe_transactions(&open))?;
+                Some((RequestTarget::Broker(broker), request, Vec::new()))
+            }
+            PollKind::Producers => {
+                let id = self.scope.detail?;
+                let topic = self.remote.image.topics.get(&id.topic)?;
+                let leader = topic.partitions.get(&id.partition)?.leader?;
+                let is_responding = !self.silent.contains_key(&leader);
+                is_responding.then(|| {
+                    (RequestTarget::Broker(leader), requests::describe_producers(&topic.name, id.partition), Vec::new())
+                })
+            }
+            PollKind::EligibleLeaders => {
+                let topics = self.under_replicated_topics();
+                (!topics.is_empty())
+                    .then(|| (self.any_broker(), requests::describe_topic_partitions(&topics), Vec::new()))
+            }
+            _ => None,
+        }
+    }
+
+    fn build_offset_fetch(&self, broker: BrokerId) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+        let names = self.next_offset_groups(broker);
+        let first = names.first()?.clone();
+        if !self.one_group_at_a_time {
+            return Some((RequestTarget::Broker(broker), requests::offset_fetch(&names), names));
+        }
+        // A group without known offsets comes first, then the next in turn.
+        let index = usize::try_from(self.last_request_id).unwrap_or(0) % names.len();
+        let name = self.group_without_offsets(broker).or(names.get(index).cloned()).unwrap_or(first);
+        Some((RequestTarget::Broker(broker), requests::offset_fetch_single(&name), vec![name]))
+    }
+
+    fn topics_in_view(&self) -> Vec<String> {
+        let ids: BTreeSet<_> = self.scope.partitions.iter().map(|id| id.topic).collect();
+        let names = ids.iter().filter_map(|id| self.remote.image.topics.get(id)).map(|topic| topic.name.clone());
+        names.take(DETAILS_MAX).collect()
+    }
+
+    fn under_replicated_topics(&self) -> Vec<String> {
+        let is_short = |id: &&PartitionId| {
+            let state = self.remote.image.partition(**id);
+            state.is_some_and(|state| state.isr.len() < state.replicas.len() || !state.elr.is_empty())
+        };
+        let ids: BTreeSet<_> = self.scope.partitions.iter().filter(is_short).map(|id| id.topic).collect();
+        let names = ids.iter().filter_map(|id| self.remote.image.topics.get(id)).map(|topic| topic.name.clone());
+        names.take(DETAILS_MAX).collect()
+    }
+
+    /// Takes in a response.
+    fn on_response(&mut self, now_ms: u64, pending: &InFlightPoll, response: &Response) {
+        match (pending.kind, response) {
+            (PollKind::Metadata | PollKind::MetadataInView, Response::Metadata(response)) => {
+                self.bootstrap_error = None;
+                let before = Arc::clone(&self.remote.image);
+                self.remote.on_metadata(now_ms, response, pending.is_full);
+                if !Arc::ptr_eq(&before, &self.remote.image) {
+                    // Only the list of moves shows whether a replica is missing or being added.
+                    self.last_sent_ms.remove(&PollKind::Reassignments);
+                }
+                let address =
+                    |(id, node): (&BrokerId, &super::remote_state::RemoteBroker)| (*id, node.host.clone(), node.port);
+                self.addresses = self.remote.nodes.iter().map(address).collect();
+            }
+            (PollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
+                self.remote.on_list_offsets(now_ms, broker, (CONSUMER_REPLICA_ID, LATEST), response);
+            }
+            (PollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
+                self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, LATEST), response);
+            }
+            (PollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
+                self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, EARLIEST), response);
+            }
+            (PollKind::Quorum, Response::DescribeQuorum(response)) => {
+                self.remote.on_describe_quorum(now_ms, wall_ms(), response)
+            }
+            (PollKind::Groups(broker), Response::ListGroups(response)) => self.remote.on_list_groups(broker, response),
+            (PollKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
+                self.remote.on_describe_groups(now_ms, broker, response);
+            }
+            (PollKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
+                self.remote.on_describe_consumer_groups(now_ms, broker, response);
+            }
+            (PollKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
+                self.remote.on_offset_fetch(now_ms, broker, &pending.groups, response);
+            }
+            (PollKind::TopicConfigs | PollKind::BrokerConfigs, Response::DescribeConfigs(response)) => {
+                self.remote.on_describe_configs(response);
+            }
+            (PollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
+                self.remote.on_log_dirs(broker, response, pending.is_full);
+            }
+            (PollKind::Transactions(broker), Response::ListTransactions(response)) => {
+                self.remote.on_list_transactions(broker, response);
+            }
+            (PollKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
+                self.remote.on_describe_transactions(broker, response);
+            }
+            (PollKind::Producers, Response::DescribeProducers(response)) => self.remote.on_describe_producers(response),
+            (PollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
+                self.remote.on_topic_partitions(response)
+            }
+            (PollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
+                self.remote.on_reassignments(response)
+            }
+            _ => {}
+        }
+    }
+
+    /// Records that the cluster does not support a kind of request.
+    fn mark_unsupported(&mut self, kind: PollKind, reason: String) {
+        self.unsupported.insert(kind.name());
+        if let Some(part) = kind.view_part() {
+            self.remote.mark_unavailable(part, reason, "");
+        }
+    }
+
+    fn timeout_ms(&self) -> u64 {
+        (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1)
+    }
+
+    fn on_failure(&mut self, now_ms: u64, pending: &InFlightPoll, reason: String) {
+        if reason.contains(UNSUPPORTED_API_TEXT) {
+            // An answer all the same.
+            return self.mark_unsupported(pending.kind, reason);
+        }
+        if let PollKind::CommittedOffsets(_) = pending.kind
+            && !self.one_group_at_a_time
+            && reason.contains("version")
+        {
+            self.one_group_at_a_time = true;
+            return;
+        }
+        if now_ms >= pending.at_ms + self.timeout_ms() {
+            // Either the broker is gone, or the connection has become slower.
+            self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
+            if pending.kind == PollKind::Quorum {
+                self.remote.on_quorum_failure();
+            }
+        }
+        let reason = short_reason(&reason);
+        match pending.to {
+            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
+                if let Some(silence) = self.silent.get_mut(&broker) {
+                    silence.reason = reason;
+                    return;
+                }
+                self.poll_faster(now_ms);
+                if self.suspect.insert(broker) {
+                    return;
+                }
+                if matches!(pending.kind, PollKind::Probe(_)) {
+                    self.suspect.remove(&broker);
+                    let last_response_ms = self.responding.remove(&broker);
+                    self.silent.insert(broker, BrokerSilence { reason, since_ms: now_ms, last_response_ms });
+                    // The new leaders are needed at once.
+                    self.last_sent_ms.retain(|kind, _| {
+                        !matches!(kind, PollKind::Metadata | PollKind::Quorum | PollKind::MetadataInView)
+                    });
+                }
+            }
+            RequestTarget::Any => self.bootstrap_error = Some(reason),
+        }
+    }
+}
+
+/// A failure without the address before it and the system's number for it: `connection refused`.
+fn short_reason(reason: &str) -> String {
+    let is_address = |text: &str| text.contains(':') && text.parse::<Address>().is_ok();
+    let after_address = reason.split_once(": ").filter(|(address, _)| is_address(address)).map(|(_, message)| message);
+    let message = after_address.unwrap_or(reason);
+    let message = message.split(" (os error").next().unwrap_or(message);
+    let mut letters = message.chars();
+    match (letters.next(), letters.clone().next()) {
+        // No abbreviation.
+        (Some(first), Some(second)) if second.is_lowercase() => first.to_lowercase().chain(letters).collect(),
+        _ => message.to_owned(),
+    }
+}
+
+impl Client for Poller {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        for (due_ms, kind) in self.schedule(now_ms) {
+            if due_ms > now_ms {
+                output.wake_at(due_ms);
+                break;
+            }
+            if self.unsupported.contains(kind.name()) {
+                continue;
+            }
+            if matches!(kind, PollKind::Probe(broker) if self.awaits_response_from(broker)) {
+                continue;
+            }
+            let Some((to, request, groups)) = self.build_request(kind) else { continue };
+            if !self.budget.try_acquire(now_ms) {
+                output.wake_at(self.budget.next_available_ms().max(now_ms + 1));
+                break;
+            }
+            self.last_request_id += 1;
+            self.sent += 1;
+            let is_first = self.last_sent_ms.insert(kind, now_ms).is_none();
+            if let PollKind::CommittedOffsets(broker) = kind {
+                let is_shown = |name: &&Arc<str>| self.scope.groups.iter().flatten().any(|shown| shown == *name);
+                let shown = groups.iter().filter(is_shown).count();
+                // The turn is of those beyond the view, where there are any.
+                *self.group_cursors.entry(broker).or_default() +=
+                    if shown < groups.len() { groups.len() - shown } else { shown };
+            }
+            let is_full = match &request {
+                Request::Metadata(request) => request.topics.is_none(),
+                Request::DescribeLogDirs(request) => request.topics.is_none(),
+                _ => false,
+            };
+            let timeout_ms = self.timeout_ms();
+            output.requests.push(OutgoingRequest {
+                id: self.last_request_id,
+                to,
+                request,
+                timeout_ms,
+                expects_response: true,
+            });
+            self.in_flight
+                .insert(self.last_request_id, InFlightPoll { at_ms: now_ms, kind, to, groups, is_full, is_first });
+        }
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        let Some(pending) = self.in_flight.remove(&call) else { return };
+        match result {
+            RequestResult::Response(response) => {
+                // A slow response counts less with time.
+                self.slowest_ms = now_ms.saturating_sub(pending.at_ms).max(self.slowest_ms * 15 / 16);
+                if let RequestTarget::Broker(broker) = pending.to {
+                    self.suspect.remove(&broker);
+                    let is_new = self.responding.insert(broker, now_ms).is_none();
+                    let was_silent = self.silent.remove(&broker).is_some();
+                    if is_new || was_silent {
+                        // Any response shows that the broker is alive, even a refusal.
+                        self.remote.updated_brokers.insert(broker);
+                    }
+                    if was_silent {
+                        self.poll_faster(now_ms);
+                    }
+                }
+                self.on_response(now_ms, &pending, &response);
+            }
+            RequestResult::Failed(reason) => self.on_failure(now_ms, &pending, reason),
+        }
+    }
+}

@@ -1,0 +1,340 @@
+//! The preview of a destructive command: the request, its receiver, the command of Kafka's own tools, and the users of
+//! the resource.
+//!
+//! Invariant: the user has to type the full name of the resource.
+
+use super::handle::{AttachedCluster, ObservedCluster};
+use kafkarium_command::values::StartPosition;
+use kafkarium_command::{
+    AclCommand, Command, ConfigCommand, ConfigEntity, CredentialCommand, ElectCommand, GroupCommand, PartitionArg,
+    QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
+};
+use kafkarium_observer::observation::Observer;
+use kafkarium_observer::view::{DataKind, RequestPreview};
+
+/// How long all groups are requested after the preview of a destructive command, in milliseconds.
+const POLL_GROUPS_MS: u64 = 60_000;
+
+fn join_partitions(partitions: &[PartitionArg]) -> String {
+    partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// The leader of a partition, in words.
+fn describe_leader(partition: &PartitionArg, observer: &Observer) -> String {
+    let leader = kafkarium_command::predicate::ClusterQuery::leader(observer, partition).flatten();
+    leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
+}
+
+/// The option that names a file of offsets, and what is in it.
+fn offsets_file_option(partition: &PartitionArg, offset: i64) -> String {
+    let PartitionArg { topic, partition } = partition;
+    format!(
+        r#"--offset-json-file FILE, with {{"partitions":[{{"topic":"{topic}","partition":{partition},"offset":{offset}}}]}}"#
+    )
+}
+
+fn describe_coordinator(name: &str) -> String {
+    format!("the coordinator of {name}")
+}
+
+/// The receiver of requests that only the controller executes.
+fn describe_controller_route(observer: &Observer) -> String {
+    let controller = observer.controller().map_or(String::new(), |controller| format!(", {controller}"));
+    format!("any broker, which passes it on to the controller{controller}")
+}
+
+/// New settings that may make the cluster delete records.
+fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
+    let (entity, set, delete) = match command {
+        Command::Config(ConfigCommand::Alter { entity, set, delete }) => (entity.clone(), set, delete.as_slice()),
+        Command::Topic(TopicCommand::Alter { name, config, .. }) => {
+            (ConfigEntity::Topic(name.clone()), config, &[][..])
+        }
+        _ => return None,
+    };
+    let (name, kind, entity_name) = match &entity {
+        ConfigEntity::Topic(name) => (name.clone(), "topics", format!("--entity-name {name}")),
+        ConfigEntity::Group(name) => (name.clone(), "groups", format!("--entity-name {name}")),
+        ConfigEntity::ClientMetrics(name) => (name.clone(), "client-metrics", format!("--entity-name {name}")),
+        ConfigEntity::Broker(id) => (format!("broker {id}"), "brokers", format!("--entity-name {id}")),
+        ConfigEntity::Brokers => ("brokers".to_owned(), "brokers", "--entity-default".to_owned()),
+    };
+    let values = set.iter().map(|setting| format!("{}={}", setting.key, setting.value)).collect::<Vec<_>>().join(",");
+    let deleted = delete.join(",");
+    let options =
+        [("--add-config", &values), ("--delete-config", &deleted)].into_iter().filter(|(_, list)| !list.is_empty());
+    let options = options.map(|(option, list)| format!("{option} {list}")).collect::<Vec<_>>().join(" ");
+    let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_users(name) } else { Vec::new() };
+    let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
+    let values = if values.is_empty() { String::new() } else { format!(" {values}") };
+    Some(RequestPreview {
+        request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
+        to: describe_controller_route(observer),
+        same_as: format!(
+            "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} {entity_name} {options}"
+        ),
+        name,
+        users,
+    })
+}
+
+/// A transaction that another client than its producer ends.
+fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<RequestPreview> {
+    Some(match command {
+        TransactionCommand::Abort { name: Some(name), .. } => RequestPreview {
+            name: name.clone(),
+            users: Vec::new(),
+            request: format!("InitProducerId {name}: its open transaction is aborted, its producer fenced"),
+            to: describe_coordinator(name),
+            same_as: String::new(),
+        },
+        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => RequestPreview {
+            name: partition.to_string(),
+            users: Vec::new(),
+            request: format!("WriteTxnMarkers {partition}: ABORT of what begins at {}", start_offset.unwrap_or(0)),
+            to: describe_leader(partition, observer),
+            same_as: format!(
+                "kafka-transactions.sh --bootstrap-server {server} abort --topic {} --partition {} --start-offset {}",
+                partition.topic,
+                partition.partition,
+                start_offset.unwrap_or(0)
+            ),
+        },
+        _ => return None,
+    })
+}
+
+/// The preview of a command; `None`: it is not destructive.
+fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
+    let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
+    let controller = || describe_controller_route(observer);
+    if command.may_expire_records() {
+        return preview_config_change(command, observer, server);
+    }
+    Some(match command {
+        Command::Topic(TopicCommand::Delete { name }) => RequestPreview {
+            name: name.clone(),
+            users: observer.describe_topic_users(name),
+            request: format!("DeleteTopics {name}"),
+            to: controller(),
+            same_as: tool("kafka-topics", format!("--delete --topic {name}")),
+        },
+        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => RequestPreview {
+            name: partition.to_string(),
+            users: observer.describe_topic_users(&partition.topic),
+            request: format!(
+                "DeleteRecords {partition} before {}",
+                before.map_or("its high watermark".to_owned(), |before| before.to_string())
+            ),
+            to: describe_leader(partition, observer),
+            same_as: tool("kafka-delete-records", offsets_file_option(partition, before.unwrap_or(-1))),
+        },
+        Command::Elect(ElectCommand::Unclean { partitions }) => RequestPreview {
+            name: join_partitions(partitions),
+            users: Vec::new(),
+            request: format!("ElectLeaders, unclean: {}", join_partitions(partitions)),
+            to: controller(),
+            same_as: tool("kafka-leader-election", format!("--election-type unclean {}", election_options(partitions))),
+        },
+        Command::Group(GroupCommand::Delete { name }) => RequestPreview {
+            name: name.clone(),
+            users: Vec::new(),
+            request: format!("DeleteGroups {name}"),
+            to: describe_coordinator(name),
+            same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
+        },
+        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => RequestPreview {
+            name: name.clone(),
+            users: Vec::new(),
+            request: format!("OffsetCommit {name}: every partition of {topic}"),
+            to: describe_coordinator(name),
+            same_as: tool(
+                "kafka-consumer-groups",
+                format!("--reset-offsets --group {name} --topic {topic} {} --execute", reset_option(to)),
+            ),
+        },
+        Command::Transaction(transaction) => return preview_abort(transaction, observer, server),
+        command => return preview_access_change(command, observer, server),
+    })
+}
+
+/// The same for ACLs, users and quotas.
+fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<RequestPreview> {
+    let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
+    let controller = || describe_controller_route(observer);
+    Some(match command {
+        Command::Acl(AclCommand::Remove(change)) => RequestPreview {
+            name: change.principal.clone(),
+            users: Vec::new(),
+            request: format!("DeleteAcls {} {} on {}", change.principal, change.operations, change.resource),
+            to: controller(),
+            same_as: tool("kafka-acls", change.kafka_acls_options("remove")),
+        },
+        Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => RequestPreview {
+            name: name.clone(),
+            users: Vec::new(),
+            request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
+            to: controller(),
+            same_as: tool(
+                "kafka-configs",
+                format!("--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"),
+            ),
+        },
+        Command::Quota(QuotaCommand::Remove { whose, keys }) => RequestPreview {
+            name: keys.join(","),
+            users: Vec::new(),
+            request: format!("AlterClientQuotas of {whose}: {} removed", keys.join(", ")),
+            to: controller(),
+            same_as: tool(
+                "kafka-configs",
+                format!("--alter {} --delete-config {}", whose.kafka_configs_options(), keys.join(",")),
+            ),
+        },
+        _ => return None,
+    })
+}
+
+/// The options of `kafka-leader-election.sh` for these partitions.
+fn election_options(partitions: &[PartitionArg]) -> String {
+    if let [PartitionArg { topic, partition }] = partitions {
+        return format!("--topic {topic} --partition {partition}");
+    }
+    let one =
+        |PartitionArg { topic, partition }: &PartitionArg| format!(r#"{{"topic":"{topic}","partition":{partition}}}"#);
+    let all: Vec<String> = partitions.iter().map(one).collect();
+    format!(r#"--path-to-json-file FILE, with {{"partitions":[{}]}}"#, all.join(","))
+}
+
+/// The option of `kafka-consumer-groups.sh` for the new offset.
+fn reset_option(to: &StartPosition) -> String {
+    match to {
+        StartPosition::Earliest => "--to-earliest".to_owned(),
+        StartPosition::Latest => "--to-latest".to_owned(),
+        StartPosition::Offset(offset) => format!("--to-offset {offset}"),
+        StartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
+        StartPosition::Ago(span) => format!("--by-duration PT{}S", span.as_secs()),
+        StartPosition::Timestamp(_) => format!("--to-datetime {to}"),
+    }
+}
+
+impl ObservedCluster {
+    /// Why a topic may have users that are not known.
+    fn unknown_users_warning(&self, command: &Command) -> Option<String> {
+        let is_read =
+            matches!(command, Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }));
+        let unseen = |part| self.poll_status.attached.missing.iter().any(|unseen| unseen.kind == part);
+        let text = match () {
+            () if !is_read => return None,
+            () if unseen(DataKind::Groups) => "Its consumer groups are not known: Describe on the groups shows them",
+            // A cluster omits groups that the client may not describe, without an error.
+            () if unseen(DataKind::Quorum) && unseen(DataKind::Reassignments) => {
+                "Other groups may read it: Describe on the cluster shows all"
+            }
+            () if !self.poll_status.knows_groups => "Its consumer groups are not known yet",
+            () => return None,
+        };
+        Some(text.to_owned())
+    }
+}
+
+impl AttachedCluster {
+    /// The preview of a command, if it is destructive.
+    pub(super) fn preview(&self, command: &Command) -> Option<RequestPreview> {
+        let now_ms = self.inner.now_ms();
+        let mut observed = self.inner.observed();
+        let server = self.inner.options.access.kafka_tool_options();
+        let mut preview = preview_command(command, &observed.observer, &server)?;
+        preview.users.extend(observed.unknown_users_warning(command));
+        // Groups are requested from now on, and are not known yet.
+        observed.poll_status.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
+        observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
+        observed.previewed_group = match command {
+            Command::Group(GroupCommand::Delete { name } | GroupCommand::Reset { name, .. }) => {
+                Some(name.as_str().into())
+            }
+            _ => None,
+        };
+        Some(preview)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_admin::Transport;
+    use kafkarium_client::RequestTarget;
+    use kafkarium_command::parse_line;
+    use kafkarium_protocol::codec::{Request, Response};
+    use std::time::Duration;
+
+    /// Stores each request, and answers none.
+    struct RecordingTransport(Vec<Request>);
+
+    impl Transport for RecordingTransport {
+        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, String> {
+            self.0.push(request);
+            Err("noted".to_owned())
+        }
+        fn wait(&mut self, _: Duration) -> bool {
+            false
+        }
+    }
+
+    #[test]
+    fn a_destructive_preview_has_a_name_to_type_and_the_request() {
+        let setup = kafkarium_observer::observation::ObserverConfig {
+            name: "prod".to_owned(),
+            bootstrap_servers: String::new(),
+            can: Default::default(),
+            quit_loses: None,
+            utc_offset_s: 0,
+            cluster: kafkarium_command::timeouts::kafka_defaults(),
+            brokers: Vec::new(),
+        };
+        let observer = Observer::for_attached(setup);
+        for (line, name) in [
+            ("topic delete payments", "payments"),
+            ("topic delete-records orders-0 --before 12", "orders-0"),
+            ("elect unclean orders-0", "orders-0"),
+            ("group delete billing", "billing"),
+            ("group reset billing orders --to earliest --execute", "billing"),
+            ("transaction abort pay-1", "pay-1"),
+            ("acl remove app Write topic orders", "User:app"),
+            ("user remove app", "app"),
+            ("quota remove producer_byte_rate --user '*'", "producer_byte_rate"),
+            ("config alter topic orders --set retention.ms=1000", "orders"),
+            ("config alter brokers --delete log.retention.ms", "brokers"),
+            ("topic alter orders --config cleanup.policy=delete", "orders"),
+        ] {
+            let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+            assert!(command.is_destructive() || command.may_expire_records(), "{line}");
+            let preview =
+                preview_command(&command, &observer, "kafka:9092").unwrap_or_else(|| panic!("{line} has no preview"));
+            assert_eq!(preview.name, name, "{line}");
+            assert!(preview.same_as.is_empty() || preview.same_as.contains("--bootstrap-server kafka:9092"));
+        }
+        let tool = |line: &str| {
+            let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+            preview_command(&command, &observer, "kafka:9092")
+                .unwrap_or_else(|| panic!("{line} has no preview"))
+                .same_as
+        };
+        assert!(tool("elect unclean orders-3").ends_with("--election-type unclean --topic orders --partition 3"));
+        assert!(tool("acl remove app Read,Write topic or --prefixed --host 10.0.0.7").ends_with(
+            "--allow-host 10.0.0.7 --operation Read --operation Write --topic or --resource-pattern-type prefixed"
+        ));
+        assert!(
+            tool("quota remove a --user '*' --client x")
+                .contains("--entity-type users --entity-default --entity-type clients")
+        );
+        let many = r#"with {"partitions":[{"topic":"a","partition":0},{"topic":"b","partition":1}]}"#;
+        assert!(tool("elect unclean a-0 b-1").ends_with(many));
+        let reset = tool("group reset billing orders --to 2026-01-31T12:00:00Z --execute");
+        assert!(reset.ends_with("--to-datetime 2026-01-31T12:00:00.000Z --execute"), "{reset}");
+        let mut transport = RecordingTransport(Vec::new());
+        let command = parse_line("topic delete payments").expect("a command");
+        kafkarium_admin::run(&command, &mut transport).expect("for any cluster");
+        let sent = transport.0[0].api().name();
+        assert!(preview_command(&command, &observer, "").expect("it destroys").request.starts_with(sent), "{sent}");
+    }
+}

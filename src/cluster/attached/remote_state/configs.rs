@@ -1,0 +1,133 @@
+//! Settings with their sources.
+
+use super::super::requests::TOPIC_RESOURCE;
+use super::RemoteState;
+use kafka_protocol::messages::DescribeConfigsResponse;
+use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafkarium_admin::rights::{AccessRight, Resource};
+use kafkarium_engine::controller::config_table::{self, ConfigScope};
+use kafkarium_engine::controller::record::ConfigResource;
+use kafkarium_observer::view::{DataKind, SettingSource, TopicSetting};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+/// Kafka's `DescribeConfigsResponse.ConfigSource`.
+const TOPIC_CONFIG: i8 = 1;
+const DYNAMIC_BROKER_CONFIG: i8 = 2;
+const DYNAMIC_DEFAULT_BROKER_CONFIG: i8 = 3;
+const STATIC_BROKER_CONFIG: i8 = 4;
+/// The most names that are not Kafka's own: a service has a handful.
+const UNKNOWN_NAMES_MAX: usize = 1_000;
+
+/// How many replicas have to be in sync for a write.
+pub(in super::super) const MIN_ISR: &str = "min.insync.replicas";
+
+/// A name that is not in our table, for as long as the program runs.
+fn intern_name(name: &str) -> Option<&'static str> {
+    static NAMES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(known) = names.get(name) {
+        return Some(known);
+    }
+    (names.len() < UNKNOWN_NAMES_MAX).then(|| {
+        let name: &'static str = Box::leak(name.to_owned().into_boxed_str());
+        names.insert(name);
+        name
+    })
+}
+
+/// What a setting means in Kafka: the text after the semicolon is about our own brokers.
+fn kafka_doc(doc: &'static str) -> &'static str {
+    doc.split(';').next().unwrap_or(doc).trim_end_matches('.')
+}
+
+fn topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> {
+    let def = config_table::find(ConfigScope::Topic, entry.name.as_str());
+    // Secrets are not shown, even if the cluster returns them.
+    let value = entry.value.as_ref().filter(|_| !entry.is_sensitive).map(ToString::to_string);
+    Some(TopicSetting {
+        name: def.map(|def| def.name).or_else(|| intern_name(entry.name.as_str()))?,
+        value,
+        set_by: match entry.config_source {
+            TOPIC_CONFIG => SettingSource::Topic,
+            DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG => SettingSource::Brokers,
+            STATIC_BROKER_CONFIG => SettingSource::Start,
+            _ => SettingSource::Default,
+        },
+        default: def.and_then(|def| def.default),
+        doc: def.map_or("A setting of this service, not of Kafka's own", |def| kafka_doc(def.doc)),
+    })
+}
+
+impl RemoteState {
+    /// Takes settings of topics and brokers in.
+    pub(in super::super) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
+        for result in &response.results {
+            let is_topic = result.resource_type == TOPIC_RESOURCE;
+            let remedy = match is_topic {
+                true => "DescribeConfigs on the topics shows them",
+                false => "DescribeConfigs on the cluster shows those of brokers",
+            };
+            // A topic that was deleted after the request is no error.
+            let is_deleted = is_topic && !self.image.topic_ids.contains_key(result.resource_name.as_str());
+            let right = || {
+                let name = result.resource_name.to_string();
+                AccessRight::new("DescribeConfigs", if is_topic { Resource::Topic(name) } else { Resource::Cluster })
+            };
+            if is_deleted || !self.check_right(DataKind::Settings, result.error_code, right, remedy) {
+                continue;
+            }
+            if is_topic { self.update_topic_configs(result) } else { self.update_broker_configs(result) }
+        }
+    }
+
+    fn update_topic_configs(&mut self, result: &DescribeConfigsResult) {
+        let name = result.resource_name.to_string();
+        let mut settings: Vec<TopicSetting> = result.configs.iter().filter_map(topic_setting).collect();
+        settings.sort_by_key(|setting| (setting.set_by, setting.name));
+        let before = self.settings.insert(name.clone(), settings.as_slice().into());
+        for setting in before.iter().flat_map(|_| &settings) {
+            let old = before.iter().flat_map(|before| before.iter()).find(|old| old.name == setting.name);
+            if let Some(old) = old.filter(|old| old.value != setting.value) {
+                let format_value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());
+                self.config_changes.push(format!(
+                    "{name}: {} {} → {}",
+                    setting.name,
+                    format_value(&old.value),
+                    format_value(&setting.value)
+                ));
+            }
+        }
+        // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers are refused.
+        let is_inherited = |setting: &TopicSetting| setting.name == MIN_ISR && setting.set_by != SettingSource::Default;
+        let own =
+            settings.into_iter().filter(|setting| setting.set_by == SettingSource::Topic || is_inherited(setting));
+        let own = own.map(|setting| (setting.name.to_owned(), setting.value.unwrap_or_default())).collect();
+        self.set_configs(ConfigResource::Topic(name), own);
+    }
+
+    /// The defaults of all topics, from the settings of one broker.
+    fn update_broker_configs(&mut self, result: &DescribeConfigsResult) {
+        let is_set = |entry: &&DescribeConfigsResourceResult| {
+            matches!(entry.config_source, DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG | STATIC_BROKER_CONFIG)
+                && !entry.is_sensitive
+        };
+        let value =
+            |entry: &DescribeConfigsResourceResult| Some((entry.name.to_string(), entry.value.as_ref()?.to_string()));
+        self.set_configs(ConfigResource::Cluster, result.configs.iter().filter(is_set).filter_map(value).collect());
+    }
+
+    fn set_configs(&mut self, resource: ConfigResource, values: BTreeMap<String, String>) {
+        let known = self.image.configs.get(&resource);
+        if known.map_or(values.is_empty(), |known| *known == values) {
+            return;
+        }
+        self.update_image(|image| {
+            if values.is_empty() {
+                image.configs.remove(&resource);
+            } else {
+                image.configs.insert(resource, values);
+            }
+        });
+    }
+}

@@ -1,0 +1,401 @@
+//! Groups as their coordinators describe them: state, members, subscriptions and committed offsets.
+//!
+//! Invariants: details that only a request for one group returns keep their last value. A rebalance between two
+//! responses follows from the assignments, and from the epoch if the protocol has one. The classic protocol reports its
+//! generation only to members: it is [`UNKNOWN_GENERATION`] unless a reader of this program is one.
+
+use super::{RemoteState, describe_cluster_right};
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
+    consumer_group_describe_response as newer, describe_groups_response as classic,
+};
+use kafkarium_admin::rights::{AccessRight, Resource};
+use kafkarium_engine::group::classic::{GroupState, Rebalance};
+use kafkarium_engine::group::consumer::image::ConsumerGroupState;
+use kafkarium_engine::group::consumer::record::MemberState;
+use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_engine::group::snapshot::{ConsumerSnapshot, GroupSnapshot, MemberProgress, MemberSnapshot};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::observation::pseudo_partition_of;
+use kafkarium_observer::view::{DataKind, OTHER_KINDS};
+use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// An unknown generation.
+const UNKNOWN_GENERATION: i32 = -1;
+/// How many rebalances are remembered of each group.
+const REBALANCES_MAX: usize = 16;
+/// What would show a group.
+const REMEDY: &str = "Describe on the groups shows them";
+/// The protocol type whose assignments can be read.
+const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
+/// The state of a group that does not exist, as older brokers say.
+const DEAD: &str = "Dead";
+
+/// Which request describes a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in super::super) enum GroupKind {
+    /// DescribeGroups.
+    Classic,
+    /// ConsumerGroupDescribe (KIP-848).
+    Consumer,
+    /// Share and streams groups: nothing that is spoken here.
+    Other,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in super::super) struct RemoteGroup {
+    pub(in super::super) snapshot: GroupSnapshot,
+    pub(in super::super) kind: GroupKind,
+    /// When it was described last.
+    pub(in super::super) described_ms: Option<u64>,
+    /// ... and when before its newest rebalance.
+    pub(in super::super) before_rebalance_ms: Option<u64>,
+    /// When its committed offsets were last received.
+    pub(in super::super) offsets_ms: Option<u64>,
+}
+
+/// The states of a classic group, and of the newer protocol those that are nearest.
+fn parse_group_state(name: &str) -> GroupState {
+    match name {
+        "PreparingRebalance" | "Assigning" => GroupState::PreparingRebalance,
+        "CompletingRebalance" | "Reconciling" => GroupState::CompletingRebalance,
+        "Stable" => GroupState::Stable,
+        _ => GroupState::Empty,
+    }
+}
+
+fn parse_consumer_state(name: &str) -> ConsumerGroupState {
+    match name {
+        "Assigning" => ConsumerGroupState::Assigning,
+        "Reconciling" => ConsumerGroupState::Reconciling,
+        "Stable" => ConsumerGroupState::Stable,
+        _ => ConsumerGroupState::Empty,
+    }
+}
+
+fn new_group(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
+    GroupSnapshot {
+        group: Arc::clone(name),
+        partition: pseudo_partition_of(broker),
+        state: GroupState::Empty,
+        state_ends_at: None,
+        consumer: None,
+        protocol_type: None,
+        protocol: None,
+        generation: UNKNOWN_GENERATION,
+        leader: None,
+        members: Vec::new(),
+        offsets: BTreeMap::new(),
+        rebalances: Vec::new(),
+    }
+}
+
+fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) -> MemberSnapshot {
+    let subscribes = decode_subscription(reported.member_metadata.clone()).filter(|_| is_consumers);
+    let mut subscribes: Vec<Arc<str>> =
+        subscribes.into_iter().flat_map(|reported| reported.topics).map(|topic| Arc::from(topic.as_str())).collect();
+    subscribes.sort();
+    MemberSnapshot {
+        member: Arc::from(reported.member_id.as_str()),
+        instance: reported.group_instance_id.as_ref().map(|id| Arc::from(id.as_str())),
+        client_id: Arc::from(reported.client_id.as_str()),
+        host: Arc::from(reported.client_host.as_str()),
+        subscribes,
+        expires_at: None,
+        session_timeout_ms: 0,
+        rebalance_timeout_ms: 0,
+        owns: if is_consumers {
+            decode_assignment(reported.member_assignment.clone()).unwrap_or_default()
+        } else {
+            Vec::new()
+        },
+        progress: None,
+        tasks: Vec::new(),
+    }
+}
+
+fn consumer_member(reported: &newer::Member) -> MemberSnapshot {
+    let partitions_of = |assignment: &newer::Assignment| -> Vec<(String, i32)> {
+        let of = |topic: &newer::TopicPartitions| {
+            let name = topic.topic_name.0.to_string();
+            topic.partitions.iter().map(|number| (name.clone(), *number)).collect::<Vec<_>>()
+        };
+        assignment.topic_partitions.iter().flat_map(of).collect()
+    };
+    let (owns, target) = (partitions_of(&reported.assignment), partitions_of(&reported.target_assignment));
+    let pending_revocation: Vec<(String, i32)> =
+        owns.iter().filter(|partition| !target.contains(partition)).cloned().collect();
+    let state = match (pending_revocation.is_empty(), target.iter().all(|partition| owns.contains(partition))) {
+        (false, _) => MemberState::UnrevokedPartitions,
+        (true, false) => MemberState::UnreleasedPartitions,
+        (true, true) => MemberState::Stable,
+    };
+    let topics = reported.subscribed_topic_names.iter().map(|topic| Arc::from(topic.0.as_str()));
+    let regex = reported.subscribed_topic_regex.as_ref().map(|regex| Arc::from(regex.as_str()));
+    MemberSnapshot {
+        member: Arc::from(reported.member_id.as_str()),
+        instance: reported.instance_id.as_ref().map(|id| Arc::from(id.as_str())),
+        client_id: Arc::from(reported.client_id.as_str()),
+        host: Arc::from(reported.client_host.as_str()),
+        subscribes: topics.chain(regex).collect(),
+        expires_at: None,
+        session_timeout_ms: 0,
+        rebalance_timeout_ms: 0,
+        owns,
+        tasks: Vec::new(),
+        // The member type of the newer protocol's own description: 0 speaks the classic one.
+        progress: Some(MemberProgress {
+            epoch: reported.member_epoch,
+            state,
+            pending_revocation,
+            target,
+            is_classic: reported.member_type == 0,
+        }),
+    }
+}
+
+/// The cause of a rebalance between two responses: members that joined or left; `None`: the assignment is the same.
+fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<String> {
+    let has =
+        |group: &GroupSnapshot, member: &MemberSnapshot| group.members.iter().any(|one| one.member == member.member);
+    let joined: Vec<&str> =
+        after.members.iter().filter(|member| !has(before, member)).map(|member| &*member.client_id).collect();
+    let left: Vec<&str> =
+        before.members.iter().filter(|member| !has(after, member)).map(|member| &*member.client_id).collect();
+    let names = |names: &[&str], verb: &str| match names {
+        [] => None,
+        [name] => Some(format!("{name} {verb}")),
+        names => Some(format!("{} members {verb}", names.len())),
+    };
+    let moved: Vec<String> = [names(&joined, "joined"), names(&left, "left")].into_iter().flatten().collect();
+    if !moved.is_empty() {
+        return Some(moved.join(", "));
+    }
+    let reads = |member: &MemberSnapshot| (Arc::clone(&member.member), member.owns.clone());
+    let is_same = before.members.iter().map(reads).eq(after.members.iter().map(reads));
+    (!is_same).then(|| "the group has rebalanced".to_owned())
+}
+
+impl RemoteState {
+    /// Records an error about a group. Returns true if there is none.
+    fn check_group(&mut self, name: &str, code: i16) -> bool {
+        if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
+            // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
+            return self.check_error(DataKind::Groups, code, "Describe on the topics that they read shows them");
+        }
+        let right = || AccessRight::new("Describe", Resource::Group(name.to_owned()));
+        self.check_right(DataKind::Groups, code, right, REMEDY)
+    }
+
+    /// Takes in which groups a broker coordinates.
+    pub(in super::super) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
+        if !self.check_right(DataKind::Groups, response.error_code, describe_cluster_right, REMEDY) {
+            return;
+        }
+        self.mark_available(DataKind::Groups);
+        self.updated_brokers.insert(broker);
+        let mut reported = BTreeMap::new();
+        for listed in &response.groups {
+            let name: Arc<str> = Arc::from(listed.group_id.as_str());
+            let kind = match listed.group_type.as_str() {
+                "consumer" => GroupKind::Consumer,
+                kind if OTHER_KINDS.contains(&kind) => GroupKind::Other,
+                _ => GroupKind::Classic,
+            };
+            // The previous coordinator may have described it already.
+            let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
+            let mut group = known.unwrap_or_else(|| RemoteGroup {
+                snapshot: new_group(&name, broker),
+                kind,
+                described_ms: None,
+                before_rebalance_ms: None,
+                offsets_ms: None,
+            });
+            group.snapshot.partition = pseudo_partition_of(broker);
+            if !listed.group_state.is_empty() {
+                group.snapshot.state = parse_group_state(&listed.group_state);
+                if let Some(consumer) = &mut group.snapshot.consumer {
+                    consumer.state = parse_consumer_state(&listed.group_state);
+                }
+            }
+            // Without a type, only a description shows the kind.
+            if !listed.group_type.is_empty() {
+                group.kind = kind;
+            }
+            if kind == GroupKind::Other {
+                group.snapshot.protocol_type = Some(Arc::from(listed.group_type.as_str()));
+            }
+            reported.insert(name, group);
+        }
+        self.groups.insert(broker, reported);
+    }
+
+    /// Takes in descriptions of classic groups.
+    pub(in super::super) fn on_describe_groups(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        response: &DescribeGroupsResponse,
+    ) {
+        for reported in &response.groups {
+            let name = reported.group_id.0.as_str();
+            let is_missing = ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
+                || reported.error_code == 0 && reported.group_state.as_str() == DEAD;
+            if is_missing {
+                if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name)) {
+                    group.kind = GroupKind::Consumer;
+                }
+                continue;
+            }
+            if !self.check_group(name, reported.error_code) {
+                continue;
+            }
+            let is_consumers = reported.protocol_type.as_str() == CONSUMER_PROTOCOL_TYPE;
+            let members = reported.members.iter().map(|member| classic_member(member, is_consumers)).collect();
+            self.update_group(now_ms, broker, name, |known| GroupSnapshot {
+                state: parse_group_state(&reported.group_state),
+                consumer: None,
+                protocol_type: Some(Arc::from(reported.protocol_type.as_str())),
+                protocol: Some(Arc::from(reported.protocol_data.as_str()))
+                    .filter(|protocol: &Arc<str>| !protocol.is_empty()),
+                members,
+                ..known
+            });
+        }
+    }
+
+    /// Takes in descriptions of groups of the newer protocol.
+    pub(in super::super) fn on_describe_consumer_groups(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        response: &ConsumerGroupDescribeResponse,
+    ) {
+        for reported in &response.groups {
+            if ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
+                || !self.check_group(reported.group_id.as_str(), reported.error_code)
+            {
+                continue;
+            }
+            let members = reported.members.iter().map(consumer_member).collect();
+            self.update_group(now_ms, broker, reported.group_id.0.as_str(), |known| GroupSnapshot {
+                state: parse_group_state(&reported.group_state),
+                consumer: Some(ConsumerSnapshot {
+                    state: parse_consumer_state(&reported.group_state),
+                    epoch: reported.group_epoch,
+                    target_epoch: reported.assignment_epoch,
+                }),
+                protocol_type: Some(Arc::from(CONSUMER_PROTOCOL_TYPE)),
+                protocol: Some(Arc::from(reported.assignor_name.as_str())),
+                generation: reported.group_epoch,
+                members,
+                ..known
+            });
+        }
+    }
+
+    /// Takes in generations of classic groups, which only members receive.
+    pub(in super::super) fn set_generations(&mut self, reported: &BTreeMap<String, i32>) {
+        for (broker, groups) in &mut self.groups {
+            for (name, group) in groups.iter_mut().filter(|(_, group)| group.snapshot.consumer.is_none()) {
+                let generation = reported.get(&**name).copied().unwrap_or(UNKNOWN_GENERATION);
+                if std::mem::replace(&mut group.snapshot.generation, generation) != generation {
+                    self.updated_brokers.insert(*broker);
+                }
+            }
+        }
+    }
+
+    fn update_group(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        name: &str,
+        describe: impl FnOnce(GroupSnapshot) -> GroupSnapshot,
+    ) {
+        let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name)) else { return };
+        let before = group.snapshot.clone();
+        let mut after = describe(before.clone());
+        if group.described_ms.is_some()
+            && let Some(cause) = rebalance_cause(&before, &after)
+        {
+            after.rebalances.push(Rebalance { at: Instant::from_millis(now_ms), generation: before.generation, cause });
+            let beyond = after.rebalances.len().saturating_sub(REBALANCES_MAX);
+            after.rebalances.drain(..beyond);
+            group.before_rebalance_ms = group.described_ms;
+        }
+        group.snapshot = after;
+        group.described_ms = Some(now_ms);
+        self.updated_brokers.insert(broker);
+    }
+
+    /// Stores committed offsets. Clusters before 3.0 return one group without its name: `requested` has it.
+    pub(in super::super) fn on_offset_fetch(
+        &mut self,
+        now_ms: u64,
+        broker: BrokerId,
+        requested: &[Arc<str>],
+        response: &OffsetFetchResponse,
+    ) {
+        let committed = |offset: i64, leader_epoch: i32| CommittedOffset {
+            offset,
+            leader_epoch,
+            metadata: Arc::from(""),
+            committed_at_ms: 0,
+            expires_at_ms: None,
+            topic_id: TopicId::NONE,
+        };
+        let mut all = Vec::new();
+        for group in &response.groups {
+            // The group is gone, or another request returns the offsets of its kind.
+            let is_missing = ErrorCode::from_code(group.error_code) == ErrorCode::GroupIdNotFound;
+            if is_missing || !self.check_group(group.group_id.as_str(), group.error_code) {
+                continue;
+            }
+            let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopics| {
+                let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
+                let reported = reported.map(|reported| {
+                    (reported.partition_index, committed(reported.committed_offset, reported.committed_leader_epoch))
+                });
+                (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
+            };
+            all.push((
+                Arc::from(group.group_id.0.as_str()),
+                group.topics.iter().map(topic).collect::<BTreeMap<_, _>>(),
+            ));
+        }
+        if let ([name], true) = (requested, response.groups.is_empty())
+            && self.check_group(name, response.error_code)
+        {
+            let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopic| {
+                let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
+                let reported = reported.map(|reported| {
+                    (reported.partition_index, committed(reported.committed_offset, reported.committed_leader_epoch))
+                });
+                (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
+            };
+            all.push((Arc::clone(name), response.topics.iter().map(topic).collect()));
+        }
+        for (name, mut offsets) in all {
+            offsets.retain(|_, partitions| !partitions.is_empty());
+            if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(&name)) {
+                (group.snapshot.offsets, group.offsets_ms) = (offsets, Some(now_ms));
+                self.updated_brokers.insert(broker);
+            }
+        }
+    }
+
+    /// The coordinator of a group, once it is known.
+    pub(in super::super) fn coordinator(&self, name: &str) -> Option<BrokerId> {
+        self.groups.iter().find(|(_, groups)| groups.contains_key(name)).map(|(broker, _)| *broker)
+    }
+
+    /// A group of any coordinator.
+    pub(in super::super) fn group(&self, name: &str) -> Option<&RemoteGroup> {
+        self.groups.values().find_map(|groups| groups.get(name))
+    }
+}

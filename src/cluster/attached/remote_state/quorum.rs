@@ -1,0 +1,168 @@
+//! The metadata quorum as its leader describes it.
+
+use super::{RemoteState, broker_id, describe_cluster_right};
+use kafka_protocol::messages::DescribeQuorumResponse;
+use kafka_protocol::messages::describe_quorum_response::ReplicaState;
+use kafkarium_engine::observe::{QuorumRole, QuorumSnapshot};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::view::DataKind;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+
+/// A member that has fetched nothing for this long does not take part, in milliseconds (Kafka's `controller.quorum.fetch.timeout.ms` is 2 s).
+const ABSENT_MS: i64 = 6_000;
+
+/// Brokers forward the request to the controller. After this many failures in a row there is none.
+const FAILURES_MAX: u32 = 2;
+
+/// A member's position in the metadata log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in super::super) struct QuorumMember {
+    is_voter: bool,
+    log_end: i64,
+    /// When it fetched last.
+    fetched_ms: Option<u64>,
+    /// How long it has not taken part, in milliseconds.
+    pub(in super::super) absent_ms: Option<u64>,
+}
+
+/// The metadata quorum of an attached cluster, from its last DescribeQuorum response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in super::super) struct RemoteQuorum {
+    /// The leader, which is the active controller; `None`: there is none.
+    pub(in super::super) leader: Option<BrokerId>,
+    pub(in super::super) epoch: i32,
+    high_watermark: i64,
+    /// Voters and observers.
+    pub(in super::super) members: BTreeMap<BrokerId, QuorumMember>,
+}
+
+/// A quorum of which nothing is known.
+fn unknown_quorum() -> QuorumSnapshot {
+    QuorumSnapshot {
+        role: QuorumRole::Observer,
+        epoch: -1,
+        leader: None,
+        voted_for: None,
+        log_start: 0,
+        log_end: 0,
+        persisted_end: 0,
+        high_watermark: 0,
+        epochs: Vec::new(),
+        snapshot_end: None,
+        voters: Vec::new(),
+        votes_granted: Vec::new(),
+        votes_refused: Vec::new(),
+        failed_elections: 0,
+        vote_decisions: Vec::new(),
+        requests: Vec::new(),
+        timer: None,
+        recent_records: Vec::new(),
+        followers: Vec::new(),
+    }
+}
+
+impl RemoteState {
+    /// Takes in the quorum, received at `now_ms` (`wall_ms` on the wall clock).
+    pub(in super::super) fn on_describe_quorum(
+        &mut self,
+        now_ms: u64,
+        wall_ms: i64,
+        response: &DescribeQuorumResponse,
+    ) {
+        let remedy = "Describe on the cluster shows it";
+        if !self.check_right(DataKind::Quorum, response.error_code, describe_cluster_right, remedy) {
+            if !self.unavailable.contains_key(&DataKind::Quorum) {
+                self.on_quorum_failure();
+            }
+            return;
+        }
+        self.quorum_failures = 0;
+        let Some(part) = response.topics.iter().flat_map(|topic| &topic.partitions).next() else { return };
+        let leader = match ErrorCode::from_code(part.error_code) {
+            ErrorCode::None => broker_id(part.leader_id),
+            ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable => None,
+            error => return self.mark_unavailable(DataKind::Quorum, error.name(), remedy),
+        };
+        self.mark_available(DataKind::Quorum);
+        let newest_ms = part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
+        let member = |replica: &ReplicaState, is_voter: bool| {
+            let fetched = Some(replica.last_fetch_timestamp).filter(|at_ms| *at_ms >= 0);
+            // Clocks differ: the leader's newest timestamp is the reference.
+            let silent_ms = fetched.map(|at_ms| newest_ms.max(at_ms) - at_ms);
+            let ago_ms = fetched.map(|at_ms| u64::try_from(wall_ms - at_ms).unwrap_or(0));
+            let is_leader = broker_id(replica.replica_id) == leader;
+            QuorumMember {
+                is_voter,
+                log_end: replica.log_end_offset,
+                fetched_ms: ago_ms.map(|ago_ms| now_ms.saturating_sub(ago_ms)),
+                absent_ms: silent_ms.filter(|ms| *ms > ABSENT_MS && !is_leader).and_then(|ms| u64::try_from(ms).ok()),
+            }
+        };
+        let voters = part.current_voters.iter().map(|replica| (replica, true));
+        let all = voters.chain(part.observers.iter().map(|replica| (replica, false)));
+        let members =
+            all.filter_map(|(replica, is_voter)| Some((broker_id(replica.replica_id)?, member(replica, is_voter))));
+        self.quorum = Some(RemoteQuorum {
+            leader,
+            epoch: part.leader_epoch,
+            high_watermark: part.high_watermark,
+            members: members.collect(),
+        });
+        let ids: Vec<BrokerId> = self.nodes.keys().copied().collect();
+        self.updated_brokers.extend(ids);
+    }
+
+    /// Counts a broker that answers, but cannot describe it.
+    pub(in super::super) fn on_quorum_failure(&mut self) {
+        self.quorum_failures += 1;
+        if let Some(quorum) = self.quorum.as_mut().filter(|_| self.quorum_failures >= FAILURES_MAX) {
+            quorum.leader = None;
+            let ids: Vec<BrokerId> = self.nodes.keys().copied().collect();
+            self.updated_brokers.extend(ids);
+        }
+    }
+
+    /// How many requests for the quorum failed in a row.
+    pub(in super::super) fn quorum_failures(&self) -> usize {
+        self.quorum_failures as usize
+    }
+
+    /// A broker's place in the quorum, in the form of its own snapshot.
+    pub(in super::super) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumSnapshot {
+        let Some(quorum) = &self.quorum else {
+            // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
+            let is_controller = self.controller == Some(broker) && self.unavailable.contains_key(&DataKind::Quorum);
+            let is_zookeeper =
+                self.unavailable.get(&DataKind::Quorum).is_some_and(|unseen| unseen.reason.contains("does not serve"));
+            let role = QuorumRole::Leader;
+            return match is_controller && is_zookeeper {
+                true => QuorumSnapshot { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },
+                false => unknown_quorum(),
+            };
+        };
+        let Some(member) = quorum.members.get(&broker) else { return unknown_quorum() };
+        let role = match member.is_voter {
+            _ if quorum.leader == Some(broker) => QuorumRole::Leader,
+            true => QuorumRole::Follower,
+            false => QuorumRole::Observer,
+        };
+        let followers = quorum.members.iter().filter(|(id, _)| role == QuorumRole::Leader && **id != broker);
+        let fetched = |(id, member): (&BrokerId, &QuorumMember)| {
+            Some((*id, member.log_end, Instant::from_millis(member.fetched_ms?)))
+        };
+        let log_end = member.log_end.max(0);
+        QuorumSnapshot {
+            role,
+            epoch: quorum.epoch.max(0),
+            leader: quorum.leader,
+            log_end,
+            persisted_end: log_end,
+            high_watermark: quorum.high_watermark.min(log_end),
+            voters: quorum.members.iter().filter(|(_, member)| member.is_voter).map(|(id, _)| *id).collect(),
+            followers: followers.filter_map(fetched).collect(),
+            ..unknown_quorum()
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Transactions and producers as coordinators and leaders describe them (KIP-664).
+
+use super::RemoteState;
+use kafka_protocol::messages::describe_producers_response::ProducerState;
+use kafka_protocol::messages::{DescribeTransactionsResponse, ListTransactionsResponse};
+use kafkarium_engine::log::ProducerSummary;
+use kafkarium_engine::observe::ProducerDetail;
+use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
+use kafkarium_engine::txn::snapshot::TransactionSnapshot;
+use kafkarium_observer::view::DataKind;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Kafka's names of the states (`TransactionState`).
+fn parse_status(name: &str) -> TransactionStatus {
+    match name {
+        "Ongoing" => TransactionStatus::Ongoing,
+        "PrepareCommit" => TransactionStatus::PrepareCommit,
+        "PrepareAbort" | "PrepareEpochFence" => TransactionStatus::PrepareAbort,
+        "CompleteCommit" => TransactionStatus::CompleteCommit,
+        "CompleteAbort" => TransactionStatus::CompleteAbort,
+        _ => TransactionStatus::Empty,
+    }
+}
+
+/// A producer of a partition.
+pub(super) fn producer_detail(reported: &ProducerState) -> ProducerDetail {
+    ProducerDetail {
+        summary: ProducerSummary {
+            producer_id: reported.producer_id.0,
+            producer_epoch: i16::try_from(reported.producer_epoch).unwrap_or(i16::MAX),
+            last_sequence: reported.last_sequence,
+            last_timestamp: reported.last_timestamp,
+            coordinator_epoch: reported.coordinator_epoch,
+            transaction_start_offset: reported.current_txn_start_offset,
+        },
+        last_offset: None,
+    }
+}
+
+impl RemoteState {
+    /// Takes in the transactional ids that a broker coordinates.
+    pub(in super::super) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
+        if !self.check_error(
+            DataKind::Transactions,
+            response.error_code,
+            "Describe on the transactional ids shows them",
+        ) {
+            return;
+        }
+        self.mark_available(DataKind::Transactions);
+        self.updated_brokers.insert(broker);
+        let mut known = self.transactions.remove(&broker).unwrap_or_default();
+        let mut reported = BTreeMap::new();
+        for state in &response.transaction_states {
+            let id: Arc<str> = Arc::from(state.transactional_id.as_str());
+            let status = parse_status(state.transaction_state.as_str());
+            let mut one = known.remove(&id).unwrap_or_else(|| TransactionSnapshot {
+                id: Arc::clone(&id),
+                partition: 0,
+                state: TransactionMetadata {
+                    producer_id: state.producer_id.0,
+                    previous_producer_id: -1,
+                    next_producer_id: -1,
+                    producer_epoch: -1,
+                    last_producer_epoch: -1,
+                    timeout_ms: 0,
+                    status,
+                    partitions: Default::default(),
+                    started_at_ms: -1,
+                    updated_at_ms: -1,
+                    client_version: 0,
+                },
+            });
+            (one.state.status, one.state.producer_id) = (status, state.producer_id.0);
+            reported.insert(id, one);
+        }
+        self.transactions.insert(broker, reported);
+    }
+
+    pub(in super::super) fn on_describe_transactions(
+        &mut self,
+        broker: BrokerId,
+        response: &DescribeTransactionsResponse,
+    ) {
+        for reported in &response.transaction_states {
+            if !self.check_error(
+                DataKind::Transactions,
+                reported.error_code,
+                "Describe on the transactional ids shows them",
+            ) {
+                continue;
+            }
+            let id = reported.transactional_id.as_str();
+            let Some(known) = self.transactions.get_mut(&broker).and_then(|known| known.get_mut(id)) else { continue };
+            let of_topic = |topic: &kafka_protocol::messages::describe_transactions_response::TopicData| {
+                let name: Arc<str> = Arc::from(topic.topic.0.as_str());
+                topic.partitions.iter().map(move |number| (Arc::clone(&name), *number)).collect::<Vec<_>>()
+            };
+            let state = &mut known.state;
+            state.status = parse_status(reported.transaction_state.as_str());
+            (state.producer_id, state.producer_epoch) = (reported.producer_id.0, reported.producer_epoch);
+            (state.timeout_ms, state.started_at_ms) =
+                (reported.transaction_timeout_ms, reported.transaction_start_time_ms);
+            state.partitions = reported.topics.iter().flat_map(of_topic).collect();
+            self.updated_brokers.insert(broker);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The requests for a view. All of them only read, and none needs more than `Describe`.
+//!
+//! Not here: when they are sent (`poller`), and their responses (`remote_state`).
+
+use kafka_protocol::messages as m;
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use kafka_protocol::messages::describe_producers_request::TopicRequest as ProducersOfTopic;
+use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_protocol::codec::Request;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The metadata log's topic.
+const METADATA_TOPIC: &str = "__cluster_metadata";
+/// How long a broker may take over a list of moves, in milliseconds.
+const TIMEOUT_MS: i32 = 5_000;
+/// The most partitions in a response to DescribeTopicPartitions (Kafka's default).
+const PARTITIONS_MAX: i32 = 2_000;
+
+/// ListOffsets' timestamps.
+pub(super) const LATEST: i64 = -1;
+pub(super) const EARLIEST: i64 = -2;
+/// The replica id in ListOffsets. A consumer gets the leader's high watermark, a debugging client the log end offset of any replica
+/// (`ListOffsetsRequest.DEBUGGING_REPLICA_ID`).
+pub(super) const CONSUMER_REPLICA_ID: i32 = -1;
+pub(super) const DEBUGGING_REPLICA_ID: i32 = -2;
+/// Kafka's `ConfigResource.Type`.
+pub(super) const TOPIC_RESOURCE: i8 = 2;
+pub(super) const BROKER_RESOURCE: i8 = 4;
+
+/// Partitions by the names of their topics.
+pub(super) type PartitionsByTopic<'a> = BTreeMap<&'a str, Vec<i32>>;
+
+fn str_bytes(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
+fn group_id(group: &str) -> m::GroupId {
+    m::GroupId(str_bytes(group))
+}
+
+pub(super) fn list_offsets(partitions: PartitionsByTopic<'_>, replica: i32, timestamp: i64) -> Request {
+    let topic = |(name, numbers): (&str, Vec<i32>)| {
+        let partition = |number| ListOffsetsPartition::default().with_partition_index(number).with_timestamp(timestamp);
+        let partitions = numbers.into_iter().map(partition).collect();
+        ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+    };
+    let topics = partitions.into_iter().map(topic).collect();
+    Request::ListOffsets(m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(replica)).with_topics(topics))
+}
+
+/// The sizes of these logs, or of all; with none of them, the disks alone.
+pub(super) fn describe_log_dirs(partitions: Option<PartitionsByTopic<'_>>) -> Request {
+    let topic =
+        |(name, numbers)| DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(numbers);
+    let topics = partitions.map(|partitions| partitions.into_iter().map(topic).collect());
+    Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(topics))
+}
+
+pub(super) fn describe_quorum() -> Request {
+    let partitions = vec![PartitionData::default().with_partition_index(0)];
+    let topic = TopicData::default().with_topic_name(topic_name(METADATA_TOPIC)).with_partitions(partitions);
+    Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
+}
+
+/// The eligible leader replicas of topics (KIP-966).
+pub(super) fn describe_topic_partitions(topics: &[String]) -> Request {
+    let topics = topics.iter().map(|name| TopicRequest::default().with_name(topic_name(name))).collect();
+    let request = m::DescribeTopicPartitionsRequest::default();
+    Request::DescribeTopicPartitions(request.with_topics(topics).with_response_partition_limit(PARTITIONS_MAX))
+}
+
+pub(super) fn list_reassignments() -> Request {
+    let request = m::ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
+    Request::ListPartitionReassignments(request)
+}
+
+pub(super) fn list_groups() -> Request {
+    Request::ListGroups(m::ListGroupsRequest::default())
+}
+
+pub(super) fn describe_groups(names: &[Arc<str>]) -> Request {
+    let groups = names.iter().map(|name| group_id(name)).collect();
+    Request::DescribeGroups(m::DescribeGroupsRequest::default().with_groups(groups))
+}
+
+pub(super) fn describe_consumer_groups(names: &[Arc<str>]) -> Request {
+    let groups = names.iter().map(|name| group_id(name)).collect();
+    Request::ConsumerGroupDescribe(m::ConsumerGroupDescribeRequest::default().with_group_ids(groups))
+}
+
+pub(super) fn offset_fetch(names: &[Arc<str>]) -> Request {
+    let group = |name: &Arc<str>| {
+        OffsetFetchRequestGroup::default().with_group_id(group_id(name)).with_member_epoch(-1).with_topics(None)
+    };
+    Request::OffsetFetch(m::OffsetFetchRequest::default().with_groups(names.iter().map(group).collect()))
+}
+
+/// The same of one group, as clusters before 3.0 understand it.
+pub(super) fn offset_fetch_single(name: &str) -> Request {
+    Request::OffsetFetch(m::OffsetFetchRequest::default().with_group_id(group_id(name)).with_topics(None))
+}
+
+pub(super) fn list_transactions() -> Request {
+    Request::ListTransactions(m::ListTransactionsRequest::default())
+}
+
+pub(super) fn describe_transactions(ids: &[Arc<str>]) -> Request {
+    let ids = ids.iter().map(|id| m::TransactionalId(str_bytes(id))).collect();
+    Request::DescribeTransactions(m::DescribeTransactionsRequest::default().with_transactional_ids(ids))
+}
+
+pub(super) fn describe_producers(topic: &str, partition: i32) -> Request {
+    let topic = ProducersOfTopic::default().with_name(topic_name(topic)).with_partition_indexes(vec![partition]);
+    Request::DescribeProducers(m::DescribeProducersRequest::default().with_topics(vec![topic]))
+}
+
+fn describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Request {
+    let resource = |name: String| {
+        let resource = DescribeConfigsResource::default().with_resource_type(kind);
+        resource.with_resource_name(StrBytes::from_string(name)).with_configuration_keys(None)
+    };
+    Request::DescribeConfigs(m::DescribeConfigsRequest::default().with_resources(names.map(resource).collect()))
+}
+
+pub(super) fn describe_topic_configs(topics: &[String]) -> Request {
+    describe_configs(TOPIC_RESOURCE, topics.iter().cloned())
+}
+
+pub(super) fn describe_broker_configs(broker: BrokerId) -> Request {
+    describe_configs(BROKER_RESOURCE, std::iter::once(broker.to_string()))
+}

@@ -1,0 +1,141 @@
+//! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
+
+use super::handle::AttachedCluster;
+use crate::execute::with_http_url;
+use crate::racks;
+use kafkarium_command::Reply;
+use kafkarium_command::placement::format_bytes;
+use kafkarium_command::predicate::{ClusterMetric, ClusterQuery};
+use kafkarium_command::values::pluralize;
+use kafkarium_observer::view::{AttachedStatus, BrokerState, MissingData, PartitionTotals, ViewRequest};
+use serde_json::{Value, json};
+
+/// The health of a cluster, in one word.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ClusterHealth {
+    /// Every broker answers, and every partition has a leader and all its replicas in sync.
+    Healthy,
+    /// Something is wrong.
+    Degraded,
+    /// No broker answers.
+    Unreachable,
+}
+
+impl ClusterHealth {
+    /// The word.
+    pub fn name(self) -> &'static str {
+        match self {
+            ClusterHealth::Healthy => "healthy",
+            ClusterHealth::Degraded => "degraded",
+            ClusterHealth::Unreachable => "silent",
+        }
+    }
+}
+
+/// A cluster's health, and a summary.
+pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply) {
+    let now_ms = cluster.inner.now_ms();
+    let view = cluster.inner.observed().view(&ViewRequest::default(), now_ms);
+    let attached = view.host.attached.clone().unwrap_or_default();
+    let (name, totals) = (&view.host.name, view.totals);
+    let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
+    // A broker that has not answered yet is not silent: another has named it.
+    let is_silent = view.brokers.iter().all(|card| card.state.is_dead());
+    let health = match () {
+        () if attached.last_response_age_ms.is_none() || is_silent => ClusterHealth::Unreachable,
+        () if up < view.brokers.len() || totals.all_in_sync < totals.partitions => ClusterHealth::Degraded,
+        () => ClusterHealth::Healthy,
+    };
+    let (controller, under_replicated) = {
+        let watch = cluster.inner.observed();
+        (watch.observer.controller(), watch.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
+    };
+    let mut lines = vec![match (health, controller) {
+        (ClusterHealth::Unreachable, _) if attached.is_login_refused() => format!("{name}: login refused"),
+        (ClusterHealth::Unreachable, _) => format!("{name}: no broker answers"),
+        (_, Some(id)) => format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len()),
+        (_, None) => format!("{name}: {up} of {} brokers answer", view.brokers.len()),
+    }];
+    let racks = racks::describe(view.brokers.iter().map(|card| (card.id, card.rack.as_deref())));
+    lines.extend(racks.as_ref().map(|(text, _)| text.clone()));
+    let others = view.brokers.iter().filter(|card| card.state != BrokerState::Running);
+    let how = |state: &BrokerState| match state {
+        // A client cannot see that a broker starts.
+        BrokerState::Starting => "no answer yet".to_owned(),
+        state => state.description(),
+    };
+    lines.extend(others.map(|card| format!("broker {}: {}", card.id, how(&card.state))));
+    if view.brokers.is_empty() {
+        lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
+    }
+    if health != ClusterHealth::Unreachable {
+        let partitions = |number: u32| pluralize(number as usize, "partition");
+        lines.push(format!(
+            "{}, {} without a leader, {} under-replicated",
+            partitions(totals.partitions),
+            totals.no_leader,
+            under_replicated
+        ));
+        lines.extend(reassignment_progress(&totals));
+    }
+    let (missing, unavailable) = unavailable_parts(cluster, &attached);
+    lines.extend(missing);
+    let states = view.brokers.iter().map(|card| (card.id.to_string(), json!(card.state.name())));
+    let data = json!({
+        "cluster": name,
+        "health": health.name(),
+        "racks": racks.map(|(_, data)| data),
+        "brokers": states.collect::<serde_json::Map<_, _>>(),
+        "controller": controller.map(|id| id.0),
+        "partitions": (health != ClusterHealth::Unreachable).then(|| {
+            json!({
+                "all": totals.partitions,
+                "leaderless": totals.no_leader,
+                "under_replicated": under_replicated,
+                "moving": totals.moving,
+            })
+        }),
+        "silence": attached.connection_errors.iter().map(|(address, cause)| json!({ "address": address, "why": cause })).collect::<Vec<_>>(),
+        "not_seen": unavailable,
+    });
+    (health, with_http_url(Reply::with_data(lines.join("\n"), data), view.host.http.as_deref()))
+}
+
+/// The progress of the reassignment; `None`: there is none.
+fn reassignment_progress(totals: &PartitionTotals) -> Option<String> {
+    let (copied, total) = (totals.moving_copied, totals.moving_bytes);
+    let verb = if totals.moving == 1 { "moves" } else { "move" };
+    // Sizes are known later than moves.
+    let far =
+        if total > 0 { format!(": {} of {} copied", format_bytes(copied), format_bytes(total)) } else { String::new() };
+    (totals.moving > 0).then(|| format!("{} {verb}{far}", pluralize(totals.moving as usize, "partition")))
+}
+
+/// The parts that are missing, with the right that would show each: in lines, and as data.
+fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedStatus) -> (Vec<String>, Vec<Value>) {
+    let missing_rights = cluster.inner.observed().poll_status.missing_rights.clone();
+    let access = &cluster.inner.options.access;
+    let line = |unseen: &MissingData| match missing_rights.get(&unseen.kind) {
+        Some(right) => {
+            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), right.grant_command(access))
+        }
+        None => format!("not seen: {}, {}", unseen.kind.label(), unseen.reason),
+    };
+    let data = |unseen: &MissingData| {
+        let right = missing_rights.get(&unseen.kind);
+        json!({
+            "part": unseen.kind.label(),
+            "why": unseen.reason,
+            "right": right.map(ToString::to_string),
+            "grant": right.map(|right| right.grant_command(access)),
+        })
+    };
+    (attached.missing.iter().map(line).collect(), attached.missing.iter().map(data).collect())
+}
+
+impl AttachedCluster {
+    /// The cluster's health, and a summary.
+    pub fn status(&self) -> (ClusterHealth, Reply) {
+        cluster_status(self)
+    }
+}

@@ -1,0 +1,224 @@
+//! The names and the JSON fields of the brokers' events, for `serve`, the HTTP API and the simulator's trace.
+//!
+//! Invariant: names and fields keep their meanings; new ones can be added.
+
+use kafkarium_engine::log::CleanerStats;
+use kafkarium_engine::observe::EventKind::{
+    AuthenticationFailed, AuthorizationFailed, ClientThrottled, LeadsWithLoss, LogDamaged, LogRepaired, StoreDamaged,
+};
+use kafkarium_engine::observe::{
+    ElectionReason, EventKind, GroupEvent, QuorumRole, TransactionEvent, TruncationReason,
+};
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use serde_json::{Value, json};
+
+/// `orders-0`. A topic that is gone has its id only.
+fn name_with<'n>(name_of: &dyn Fn(TopicId) -> Option<&'n str>, partition: &PartitionId) -> String {
+    let known = match partition.topic {
+        TopicId::METADATA => Some("__cluster_metadata"),
+        topic => name_of(topic),
+    };
+    match known {
+        Some(topic) => format!("{topic}-{}", partition.partition),
+        None => format!("{}-{}", partition.topic, partition.partition),
+    }
+}
+
+/// An event's name and fields.
+pub fn describe<'n>(kind: &EventKind, name_of: &dyn Fn(TopicId) -> Option<&'n str>) -> (&'static str, Value) {
+    let name = |partition: &PartitionId| name_with(name_of, partition);
+    match kind {
+        EventKind::Started { was_clean } => ("started", json!({"was_clean": was_clean})),
+        EventKind::Registered { broker_epoch } => ("registered", json!({"broker_epoch": broker_epoch})),
+        EventKind::BrokerFenced { broker } => ("broker_fenced", json!({"subject": broker})),
+        EventKind::BrokerUnfenced { broker } => ("broker_unfenced", json!({"subject": broker})),
+        EventKind::ShutdownBegan => ("shutdown_began", json!({})),
+        EventKind::QuorumRole { from, to, epoch, leader, reason: why } => {
+            ("quorum_role", json!({"from": role(*from), "to": role(*to), "epoch": epoch, "leader": leader, "why": why}))
+        }
+        EventKind::Voted { epoch, candidate } => ("voted", json!({"epoch": epoch, "candidate": candidate})),
+        EventKind::MetadataCommitted { offset } => ("metadata_committed", json!({"offset": offset})),
+        EventKind::SnapshotWritten { end_offset } => ("snapshot_written", json!({"end_offset": end_offset})),
+        EventKind::SnapshotLoaded { end_offset } => ("snapshot_loaded", json!({"end_offset": end_offset})),
+        EventKind::VotersChanged { voters } => ("voters_changed", json!({"voters": voters})),
+        EventKind::LeaderElected { partition, leader, leader_epoch, reason } => (
+            "leader_elected",
+            json!({
+                "partition": name(partition), "leader": leader, "leader_epoch": leader_epoch,
+                "reason": election(*reason),
+            }),
+        ),
+        EventKind::IsrChanged { partition, isr, elr, shrunk } => {
+            ("isr_changed", json!({"partition": name(partition), "isr": isr, "elr": elr, "shrunk": shrunk}))
+        }
+        EventKind::TopicCreated { topic, partitions, .. } => {
+            ("topic_created", json!({"topic": topic, "partitions": partitions}))
+        }
+        EventKind::TopicDeleted { topic } => ("topic_deleted", json!({"topic": topic})),
+        EventKind::ReassignmentDone { partition, replicas } => {
+            ("reassignment_done", json!({"partition": name(partition), "replicas": replicas}))
+        }
+        EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark } => (
+            "became_leader",
+            json!({
+                "partition": name(partition), "leader_epoch": leader_epoch, "log_end": log_end,
+                "high_watermark": high_watermark,
+            }),
+        ),
+        EventKind::BecameFollower { partition, leader_epoch, leader } => {
+            ("became_follower", json!({"partition": name(partition), "leader_epoch": leader_epoch, "leader": leader}))
+        }
+        EventKind::Truncated { partition, from, to, reason } => {
+            ("truncated", json!({"partition": name(partition), "from": from, "to": to, "reason": truncation(*reason)}))
+        }
+        EventKind::LogDirChanged { partition, from, to } => {
+            ("log_dir_changed", json!({"partition": name(partition), "from": from, "to": to}))
+        }
+        EventKind::LogStartMoved { partition, to } => {
+            ("log_start_moved", json!({"partition": name(partition), "to": to}))
+        }
+        EventKind::LogCleaned { partition, end, stats } => ("log_cleaned", cleaned(&name(partition), *end, stats)),
+        EventKind::NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
+        EventKind::Appended { partition, leader_epoch, first, last, .. } => (
+            "appended",
+            json!({"partition": name(partition), "leader_epoch": leader_epoch, "first": first, "last": last}),
+        ),
+        EventKind::HighWatermark { partition, leader_epoch, offset } => {
+            ("high_watermark", json!({"partition": name(partition), "leader_epoch": leader_epoch, "offset": offset}))
+        }
+        EventKind::Group(event) => group(event, name),
+        EventKind::Transaction(event) => transaction(event, name),
+        ClientThrottled { .. } | AuthenticationFailed { .. } | AuthorizationFailed { .. } => of_client(kind),
+        EventKind::StorageFailed { reason } => ("storage_failed", json!({"reason": reason})),
+        StoreDamaged { .. } | LogDamaged { .. } | LogRepaired { .. } | LeadsWithLoss { .. } => damage(kind, name),
+    }
+}
+
+/// Clients that are refused or throttled.
+fn of_client(kind: &EventKind) -> (&'static str, Value) {
+    match kind {
+        ClientThrottled { user, client_id, quota, limit, throttle_ms } => (
+            "client_throttled",
+            json!({
+                "user": user, "client_id": client_id, "quota": quota.name(), "limit": limit.to_wire(),
+                "throttle_ms": throttle_ms,
+            }),
+        ),
+        AuthenticationFailed { host, mechanism, user, error } => (
+            "authentication_failed",
+            json!({
+                "host": host, "mechanism": mechanism.map(|mechanism| mechanism.name()), "user": user,
+                "reason": error.to_string(),
+            }),
+        ),
+        AuthorizationFailed { principal, host, operation, resource, name, is_denied } => (
+            "authorization_failed",
+            json!({
+                "principal": principal, "host": host, "operation": operation.name(), "resource": resource.name(),
+                "name": name, "denied": is_denied,
+            }),
+        ),
+        _ => unreachable!("only events about clients"),
+    }
+}
+
+/// What a store has lost, and what became of it.
+fn damage(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+    match kind {
+        EventKind::StoreDamaged { everything, reason } => {
+            ("store_damaged", json!({"everything": everything, "reason": reason}))
+        }
+        EventKind::LogDamaged { partition, from, until, is_certain, reason } => (
+            "log_damaged",
+            json!({
+                "partition": name(partition), "from": from, "until": until, "is_certain": is_certain, "reason": reason,
+            }),
+        ),
+        EventKind::LogRepaired { partition } => ("log_whole", json!({"partition": name(partition)})),
+        EventKind::LeadsWithLoss { partition, from, until, is_certain } => (
+            "leads_with_loss",
+            json!({"partition": name(partition), "from": from, "until": until, "is_certain": is_certain}),
+        ),
+        _ => unreachable!("only damage is told here"),
+    }
+}
+
+fn cleaned(partition: &str, end: i64, done: &CleanerStats) -> Value {
+    json!({
+        "partition": partition, "end": end, "records_before": done.records_before, "records_after": done.records_after,
+        "bytes_before": done.bytes_before, "bytes_after": done.bytes_after,
+    })
+}
+
+fn transaction(event: &TransactionEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+    match event {
+        TransactionEvent::CoordinatorLoaded { partition, transactions } => {
+            ("transaction_coordinator_loaded", json!({"partition": name(partition), "transactions": transactions}))
+        }
+        TransactionEvent::CoordinatorUnloaded { partition } => {
+            ("transaction_coordinator_unloaded", json!({"partition": name(partition)}))
+        }
+        TransactionEvent::Ending { transactional_id, commits } => {
+            ("transaction_ending", json!({"transactional_id": transactional_id, "commits": commits}))
+        }
+        TransactionEvent::Ended { transactional_id, commits } => {
+            ("transaction_ended", json!({"transactional_id": transactional_id, "commits": commits}))
+        }
+        TransactionEvent::TimedOut { transactional_id } => {
+            ("transaction_timed_out", json!({"transactional_id": transactional_id}))
+        }
+    }
+}
+
+fn group(event: &GroupEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+    match event {
+        GroupEvent::CoordinatorLoaded { partition, groups } => {
+            ("group_coordinator_loaded", json!({"partition": name(partition), "groups": groups}))
+        }
+        GroupEvent::CoordinatorUnloaded { partition } => {
+            ("group_coordinator_unloaded", json!({"partition": name(partition)}))
+        }
+        GroupEvent::Rebalancing { group, generation, cause } => {
+            ("group_rebalancing", json!({"group": group, "generation": generation, "cause": cause}))
+        }
+        GroupEvent::Stable { group, generation, members } => {
+            ("group_stable", json!({"group": group, "generation": generation, "members": members}))
+        }
+        GroupEvent::Empty { group, generation } => ("group_empty", json!({"group": group, "generation": generation})),
+        GroupEvent::Deleted { group } => ("group_deleted", json!({"group": group})),
+    }
+}
+
+fn role(role: QuorumRole) -> &'static str {
+    match role {
+        QuorumRole::Unattached => "unattached",
+        QuorumRole::Prospective => "prospective",
+        QuorumRole::Candidate => "candidate",
+        QuorumRole::Follower => "follower",
+        QuorumRole::Observer => "observer",
+        QuorumRole::Leader => "leader",
+        QuorumRole::Resigned => "resigned",
+    }
+}
+
+fn election(reason: ElectionReason) -> &'static str {
+    match reason {
+        ElectionReason::Created => "created",
+        ElectionReason::InSync => "in_sync",
+        ElectionReason::EligibleLeaderReplica => "eligible_leader_replica",
+        ElectionReason::LastKnownLeader => "last_known_leader",
+        ElectionReason::Preferred => "preferred",
+        ElectionReason::Unclean => "unclean",
+        ElectionReason::Reassignment => "reassignment",
+        ElectionReason::NoneEligible => "none_eligible",
+    }
+}
+
+fn truncation(reason: TruncationReason) -> &'static str {
+    match reason {
+        TruncationReason::DivergingEpoch => "diverging_epoch",
+        TruncationReason::OutOfRange => "out_of_range",
+        TruncationReason::Snapshot => "snapshot",
+        TruncationReason::Damaged => "damaged",
+    }
+}

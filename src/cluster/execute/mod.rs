@@ -1,0 +1,376 @@
+//! Executes the command language on a host with brokers, live or simulated. All decisions and replies are here, and exist once.
+//!
+//! Invariants: a command returns when its effect is complete (`kill`: the broker is dead; `start`: it accepts requests and is unfenced), or with the
+//! reason why it is not. The brokers that a command means are resolved before it changes anything.
+//!
+//! Not here: the grammar (`language`), requests to the cluster (`admin`), clients that commands start (`workload`), and what differs between hosts:
+//! how time passes, and which changes can be undone.
+
+mod chaos;
+mod faults;
+mod lifecycle;
+pub mod pipelines;
+mod status;
+mod tap;
+
+pub use status::with_http_url;
+
+use kafkarium_admin::Transport;
+use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::{
+    BrokerSelector, ClockCommand, Command, DisplayRecord, DropCommand, LinkCommand, PartitionArg, Predicate, Reply,
+    TopicCommand, UserCommand,
+};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::cluster_api::{NameFilter, ReportScope};
+use kafkarium_observer::view::{BrokerState, Pipelines, ReadRequest};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_workload::commands::{self, WorkloadClients};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The result of a command, or its failure.
+pub type CommandResult = Result<Reply, Reply>;
+
+/// What a broker's process does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProcessState {
+    Running,
+    /// It is frozen, and continues later.
+    Suspended,
+    Ended,
+}
+
+/// How a broker's process is ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StopMode {
+    /// Controlled shutdown: it hands its partitions over.
+    Stop,
+    /// kill −9.
+    Kill,
+    /// Its machine loses power.
+    PowerLoss,
+}
+
+/// A broker as `broker list` shows it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BrokerInfo {
+    pub id: BrokerId,
+    /// Where it listens.
+    pub port: u16,
+    pub state: BrokerState,
+    /// How many partitions it leads.
+    pub leaders: u32,
+    /// How many replicas it has.
+    pub replicas: u32,
+    pub rack: Option<String>,
+}
+
+/// What a host can do with its brokers, their links, disks and clocks, without checking whether it makes sense.
+pub trait Host {
+    /// Executes commands that only this kind of host has, or refuses them: time, single messages, planted bugs. `None`: it is a command like any other.
+    fn execute_specific(&mut self, command: &Command) -> Option<Reply>;
+
+    /// The brokers that a selector means now, or an error message if there is none. It waits for a leader that is
+    /// about to be elected.
+    ///
+    /// # Errors
+    /// If there is none, in words.
+    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
+    /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
+    /// date.
+    fn query_cluster<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T;
+    /// What clients do with topics.
+    fn pipelines(&mut self) -> Pipelines;
+    /// Reads existing records, `max` at most, and waits for none.
+    ///
+    /// # Errors
+    /// Why they cannot be read.
+    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
+    /// Lets time pass until a statement is true, for `within` at most.
+    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult;
+
+    /// The newest metadata that a broker has; `None` if none runs.
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>>;
+    /// What a broker's process does; `None` if there is no such broker.
+    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState>;
+    /// The id of a broker's log directory, and whether it was a voter when the cluster was made.
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
+    /// Every broker, by id.
+    fn list_brokers(&mut self) -> Vec<BrokerInfo>;
+
+    /// Ends a broker's process; returns when it has ended.
+    fn stop_broker(&mut self, id: BrokerId, how: StopMode);
+    /// Freezes a broker's process, or lets it continue.
+    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool);
+    /// Ends a broker's process and gives it an empty disk.
+    ///
+    /// # Errors
+    /// If its folder cannot be emptied.
+    fn replace_disk(&mut self, id: BrokerId) -> Result<(), String>;
+    /// Starts a broker's process, if it has none.
+    ///
+    /// # Errors
+    /// If it cannot be started, in words.
+    fn start_broker(&mut self, id: BrokerId) -> Result<(), String>;
+    /// Waits until a broker answers and is unfenced.
+    ///
+    /// # Errors
+    /// Why it is not.
+    fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply>;
+    /// Makes another broker and starts it.
+    ///
+    /// # Errors
+    /// If there is no port or folder for it.
+    fn add_broker(&mut self) -> Result<BrokerId, String>;
+    /// Whether brokers may leave the cluster for good.
+    ///
+    /// # Errors
+    /// Why not.
+    fn check_removal_allowed(&self) -> Result<(), String> {
+        Ok(())
+    }
+    /// Forgets a broker that has ended.
+    ///
+    /// # Errors
+    /// If its folder cannot be removed.
+    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String>;
+
+    /// Begins or ends a fault of links between brokers that exist.
+    fn change_links(&mut self, command: &LinkCommand);
+    /// Drops the next messages of a kind.
+    fn drop_next(&mut self, command: &DropCommand);
+    /// Whether the brokers use disks.
+    ///
+    /// # Errors
+    /// Why they do not.
+    fn check_has_disks(&self) -> Result<(), String> {
+        Ok(())
+    }
+    /// Begins or ends a fault of a broker's disk.
+    fn change_disk(&mut self, id: BrokerId, fault: DiskFault);
+    /// Damages data that a broker has stored. Returns what, if it is known.
+    ///
+    /// # Errors
+    /// If there is nothing to damage.
+    fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String>;
+    /// Sets how far a broker's wall clock is ahead, in milliseconds.
+    fn skew_clock(&mut self, id: BrokerId, ms: i64);
+    /// Gives brokers new certificates, which have expired or not; all of them, or those with these ids.
+    ///
+    /// # Errors
+    /// If they have none.
+    fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+        let _ = (ids, is_expired);
+        Err(NOT_SECURED_ERROR.to_owned())
+    }
+    /// Begins or ends a fault of a user.
+    ///
+    /// # Errors
+    /// If there is no such user, or the brokers do not do it.
+    fn change_user(&mut self, command: &UserCommand) -> Result<(), String> {
+        let _ = command;
+        Err(NOT_SECURED_ERROR.to_owned())
+    }
+    /// Lets every user log in again with the password that its clients have.
+    ///
+    /// # Errors
+    /// If the brokers do not do it.
+    fn restore_users(&mut self) -> Result<(), String> {
+        Ok(())
+    }
+    /// Ends every fault, except that brokers are down, and faults of users.
+    fn heal(&mut self);
+    /// How often that was done: `chaos` ends when the number rises.
+    fn heal_count(&mut self) -> u64;
+    /// The cluster's time.
+    fn cluster_time(&self) -> Instant;
+    /// Lets time pass. Returns false, and earlier, if the cluster was healed more than `heal_count` times.
+    fn sleep(&mut self, time: Duration, heals: u64) -> bool;
+
+    /// The command that undoes the last intervention, which is removed; `None` if there is none.
+    ///
+    /// # Errors
+    /// Why it cannot be taken back now: time is paused, and it needs time.
+    fn take_undo(&mut self) -> Result<Option<Command>, String>;
+    /// Forgets what could be undone.
+    fn clear_undo(&mut self);
+
+    /// The clients that commands start.
+    fn clients(&mut self) -> Box<dyn WorkloadClients + '_>;
+    /// A client for requests to the brokers.
+    ///
+    /// # Errors
+    /// If no broker can be asked.
+    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String>;
+}
+
+/// The error if there are neither certificates nor users.
+pub const NOT_SECURED_ERROR: &str = "the cluster is not secured: start it with --secure";
+
+/// A fault of a broker's disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskFault {
+    /// Every write takes this much longer.
+    Slow(Duration),
+    /// It accepts no write.
+    Full,
+    /// It answers every read and write with an error.
+    Failing,
+    /// Nothing.
+    None,
+}
+
+/// Carries out a command.
+pub fn execute(host: &mut impl Host, command: &Command) -> Reply {
+    try_execute(host, command).unwrap_or_else(|failed| failed)
+}
+
+fn try_execute(host: &mut impl Host, command: &Command) -> CommandResult {
+    if let Some(reply) = host.execute_specific(command) {
+        return Ok(reply);
+    }
+    match command {
+        Command::Stop { who }
+        | Command::Kill { who }
+        | Command::Powerloss { who }
+        | Command::Wipe { who }
+        | Command::Suspend { who }
+        | Command::Resume { who }
+        | Command::Start { who }
+        | Command::Restart { who } => lifecycle::execute_lifecycle(host, command, who),
+        Command::Broker(command) => lifecycle::execute_broker(host, command),
+        Command::Link(command) => faults::execute_link(host, command),
+        Command::Drop(drop) => {
+            host.drop_next(drop);
+            Ok(Reply::done(format!("`{command}` is set.")))
+        }
+        Command::Disk(command) => faults::execute_disk(host, command),
+        Command::Clock(ClockCommand::Skew(skew)) => for_each_broker(host, &skew.brokers, |host, id| {
+            host.skew_clock(id, skew.skew.millis);
+            Ok(())
+        }),
+        Command::Cert(command) => faults::execute_cert(host, command),
+        Command::User(command) if !matches!(command, UserCommand::Scram(_)) => {
+            host.change_user(command)?;
+            Ok(Reply::done(format!("`{}` is done.", Command::User(command.clone()))))
+        }
+        Command::Chaos { seed, lasts } => chaos::run(host, *seed, *lasts),
+        Command::Heal => faults::heal(host),
+        Command::Undo => match host.take_undo()? {
+            Some(undo) => Ok(undo_reply(&undo, execute(host, &undo))),
+            None => Err(Reply::failed("there is nothing to undo")),
+        },
+        Command::Demo => Ok(commands::execute_demo(&mut *host.clients())),
+        Command::Produce(command) => Ok(commands::execute_produce(&mut *host.clients(), command)),
+        Command::Consume(command) => Ok(commands::execute_consume(&mut *host.clients(), command)),
+        Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
+        Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
+        Command::Status => Ok(status::execute_status(host)),
+        Command::Pipelines { name, tapping } => {
+            let observed = host.pipelines();
+            let read = &mut |request: &ReadRequest, max| host.read_records(request, max);
+            pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
+        }
+        other => {
+            if let Command::Topic(TopicCommand::Delete { name }) = other
+                && host.metadata_image().is_some_and(|image| image.topic_by_name(name).is_some())
+            {
+                // Before the deletion, so that none of our loads creates it again.
+                host.clients().on_topic_deleted(name);
+            }
+            if other.cancels_all_moves() {
+                host.clients().stop_movers();
+            }
+            let mut asker = host.transport()?;
+            if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut *asker) {
+                drop(asker);
+                rest.into_iter().for_each(|mover| host.clients().start_mover(mover));
+                return Ok(reply);
+            }
+            let reply = kafkarium_admin::run(other, &mut *asker);
+            Ok(reply.unwrap_or_else(|| {
+                Reply::failed(format!("`{other}` works only in the console: type it at its `:` prompt"))
+            }))
+        }
+    }
+}
+
+/// The reply of `undo`: the command, and its result.
+fn undo_reply(undo: &Command, reply: Reply) -> Reply {
+    match reply {
+        Reply::Done { text, data } => Reply::Done { text: format!("`{undo}`: {text}"), data },
+        Reply::Failed { reason, exit_code } => Reply::Failed { reason: format!("`{undo}`: {reason}"), exit_code },
+    }
+}
+
+fn execute_wait(host: &mut impl Host, predicate: &Predicate, within: Duration) -> Reply {
+    let PredicateResult { holds, observed } = host.wait_until(predicate, within);
+    if holds {
+        return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
+    }
+    Reply::timed_out(format!("{predicate} is still false: {observed}"))
+}
+
+/// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
+pub(super) fn report_scope(predicate: &Predicate) -> ReportScope {
+    match predicate {
+        // Applications are distinguished by their groups.
+        Predicate::Applications { .. } => ReportScope::default(),
+        Predicate::Measure { partition, .. } => {
+            ReportScope { partitions: NameFilter::One(partition.topic.clone()), ..ReportScope::BROKERS }
+        }
+        other => {
+            let groups = other.group().map_or(NameFilter::None, |group| NameFilter::One(group.to_owned()));
+            ReportScope { groups, ..ReportScope::BROKERS }
+        }
+    }
+}
+
+fn execute_expect(host: &mut impl Host, predicate: &Predicate) -> Reply {
+    let PredicateResult { holds, observed } =
+        host.query_cluster(&report_scope(predicate), |cluster| predicate.check(cluster));
+    if holds {
+        return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
+    }
+    Reply::failed(format!("expected {predicate}, but {observed}"))
+}
+
+/// Applies a change to each of these brokers.
+fn for_each_broker<H: Host>(
+    host: &mut H,
+    selector: &BrokerSelector,
+    mut act: impl FnMut(&mut H, BrokerId) -> Result<(), String>,
+) -> CommandResult {
+    let ids = host.resolve_brokers(selector)?;
+    for id in &ids {
+        act(host, *id)?;
+    }
+    Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+}
+
+fn partition_id(host: &mut impl Host, named: &PartitionArg) -> Result<PartitionId, String> {
+    let image = host.metadata_image();
+    let found = image.as_ref().and_then(|image| {
+        let id = PartitionId::new(*image.topic_ids.get(&named.topic)?, named.partition);
+        image.partition(id).map(|_| id)
+    });
+    found.ok_or_else(|| format!("there is no partition {named}"))
+}
+
+/// `1, 2, 3`.
+fn format_ids(ids: &[BrokerId]) -> String {
+    ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+/// `Broker 1 is`, `Brokers 1, 3 are`.
+fn brokers_are(ids: &[BrokerId]) -> String {
+    if ids.len() == 1 { format!("Broker {} is", ids[0]) } else { format!("Brokers {} are", format_ids(ids)) }
+}
+
+/// The changed brokers, for programs.
+fn brokers_json(ids: &[BrokerId]) -> Value {
+    json!({ "brokers": ids.iter().map(|id| id.0).collect::<Vec<_>>() })
+}

@@ -1,0 +1,152 @@
+//! A broker's port: bound once until the cluster ends, and used again when the broker restarts.
+//!
+//! Invariants: ports are bound before any broker starts, so a port in use is reported first. While a broker is
+//! suspended, only the kernel accepts connections, as for a stopped process.
+//!
+//! Not here: connections (`conn.rs`).
+
+use crate::live::conn::{Connection, serve_connection};
+use crate::live::extra_listener::ListenerEndpoint;
+use crate::live::history::HostEvent;
+use crate::live::service::Service;
+use kafkarium_protocol::ids::ConnectionId;
+use socket2::{Domain, Protocol, Socket, Type};
+use std::io;
+use std::net::{SocketAddr, TcpListener as StdListener};
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
+use std::time::Duration;
+use tokio::net::TcpListener;
+
+/// Connections that the kernel keeps until they are accepted.
+const BACKLOG: i32 = 1024;
+/// After running out of files: long enough for some to be closed.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// Binds a port; 0 takes a free one. A dead broker's port can be bound again after [`Service::await_closed`].
+///
+/// # Errors
+/// The error of the operating system, above all `AddrInUse`.
+pub fn bind(address: SocketAddr) -> io::Result<StdListener> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
+    socket.set_reuse_address(true)?;
+    socket.set_nonblocking(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(BACKLOG)?;
+    Ok(socket.into())
+}
+
+/// A port that a broker keeps while it is down, so that a program that asks for a free port gets another one. Nothing listens there, so clients are refused.
+#[derive(Debug)]
+pub struct ReservedPort {
+    _socket: Socket,
+    pub address: SocketAddr,
+}
+
+/// Keeps a port, 0 a free one, before a broker listens on it. `None` if the operating system would then refuse the broker.
+pub fn reserve_port(address: SocketAddr) -> Option<ReservedPort> {
+    if !cfg!(target_os = "linux") {
+        return None;
+    }
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP)).ok()?;
+    socket.set_reuse_address(true).ok()?;
+    socket.bind(&address.into()).ok()?;
+    let address = socket.local_addr().ok()?.as_socket()?;
+    Some(ReservedPort { _socket: socket, address })
+}
+
+/// The bound ports of a broker.
+pub struct BoundPorts {
+    /// The one that the cluster knows.
+    pub first: StdListener,
+    /// Those of its other listeners.
+    pub others: Vec<(StdListener, ListenerEndpoint)>,
+}
+
+/// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the port can be bound again.
+struct AcceptingPort {
+    listener: TcpListener,
+    _open: Sender<()>,
+}
+
+/// Accepts and serves until the service is shut. `endpoint`: the listener that it is, if that is not the plain one. Call it inside the runtime.
+///
+/// # Errors
+/// If the runtime cannot watch the socket.
+pub fn start_accepting(
+    port: StdListener,
+    service: &Arc<Service>,
+    endpoint: Option<ListenerEndpoint>,
+) -> io::Result<()> {
+    let (open, closed) = channel();
+    let port = AcceptingPort { listener: TcpListener::from_std(port)?, _open: open };
+    let task = tokio::spawn(accept_loop(port, Arc::clone(service), endpoint));
+    service.accept_with(task.abort_handle(), closed);
+    Ok(())
+}
+
+async fn accept_loop(port: AcceptingPort, service: Arc<Service>, endpoint: Option<ListenerEndpoint>) {
+    let is_secured = endpoint.as_ref().is_some_and(|endpoint| endpoint.listener.is_secured());
+    loop {
+        service.gate.wait_open().await;
+        match port.listener.accept().await {
+            Ok((stream, peer)) => {
+                let Some(permit) = service.host.connection_limit.acquire(is_secured) else {
+                    let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
+                    service.host.emit(HostEvent::ClientRefused { peer, reason });
+                    if let Some(text) = service.host.connection_limit.warning() {
+                        service.host.emit(HostEvent::Warning { text });
+                    }
+                    continue;
+                };
+                if let Some(delay) = service.addresses.throttle(service.host.clock.now(), peer.ip()) {
+                    tokio::spawn(async move {
+                        tokio::time::sleep(delay).await;
+                        drop((stream, permit));
+                    });
+                    continue;
+                }
+                // Small answers must not wait for larger ones.
+                drop(stream.set_nodelay(true));
+                // This detects a client whose machine is gone, also while it waits for a response.
+                drop(socket2::SockRef::from(&stream).set_keepalive(true));
+                let id = ConnectionId(service.host.next_unique_id());
+                let (link, requests) = (Arc::clone(&service.link), Arc::clone(&service.requests));
+                let connection = Arc::new(Connection::new(id, peer, stream, link, requests, endpoint.clone()));
+                let serving = serve_connection(Arc::clone(&service), connection);
+                tokio::spawn(async move {
+                    serving.await;
+                    drop(permit);
+                });
+            }
+            // One connection's trouble, or too many open files.
+            Err(_) => tokio::time::sleep(ACCEPT_BACKOFF).await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::live::client_link::ClientLink;
+    use crate::live::flow_control::PERMIT_BYTES;
+    use crate::live::host::BrokerHost;
+    use kafkarium_protocol::frame::FrameSplitter;
+    use kafkarium_protocol::ids::BrokerId;
+
+    #[test]
+    fn the_port_of_a_service_that_was_shut_can_be_bound_at_once() {
+        let Some(reserved) = reserve_port(SocketAddr::from(([127, 0, 0, 1], 0))) else { return };
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+        let _inside = runtime.enter();
+        let host = Arc::new(BrokerHost::for_tests());
+        let link = Arc::new(ClientLink::new(Arc::clone(&host), BrokerId(1)));
+        let service = Arc::new(Service::new(host, Arc::default(), link, PERMIT_BYTES, FrameSplitter::default(), None));
+        for _ in 0..100 {
+            let port = bind(reserved.address).expect("nobody listens there");
+            start_accepting(port, &service, None).expect("it accepts");
+            service.shut(true);
+            service.await_closed();
+        }
+    }
+}

@@ -1,0 +1,508 @@
+//! The ledger for all producers: checks whether acknowledged records can still be read.
+//!
+//! From the first query on, the host stores the offset and the checksum of each acknowledged batch, 16 bytes. A check
+//! compares them with the batch headers in the leader's log: all of them after a change of leaders, otherwise only the
+//! new ones.
+//!
+//! Invariants: the memory is bounded ([`TRACKED_MAX`]). A broker checks [`CHECK_BATCHES_MAX`] headers at a time at most. Records
+//! that retention, compaction or the deletion of a topic has removed are not lost, and records of partitions without a
+//! leader are unknown.
+//!
+//! Not here: the program's own producers, whose ledger also finds duplicated and reordered records.
+
+use crate::live::mailbox::ControlMessage;
+use crate::live::supervisor::Supervisor;
+use kafka_protocol::messages::ProduceResponse;
+use kafkarium_engine::broker::Broker;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::io::LogRead;
+use kafkarium_engine::observe::EventKind;
+use kafkarium_observer::cluster_api::{LostRange, TopicLedger};
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_storage::BrokerStore;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::mpsc::channel;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// This many receipts are kept, over all partitions, and as many again until the next clean-up: 32 MiB.
+const TRACKED_MAX: usize = 1 << 20;
+/// The most batch headers that a broker checks at a time.
+const CHECK_BATCHES_MAX: usize = 2_048;
+/// A broker that does not answer in this time is busy with something long.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The most batches of a partition that wait for their acknowledgement. If there are more, the oldest get none.
+const UNACKED_MAX: usize = 4_096;
+/// The most ranges of lost records that are reported of a topic.
+const LOST_RANGES_MAX: usize = 100;
+
+/// Where a batch is, and its checksum.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct BatchFingerprint {
+    base_offset: i64,
+    last_delta: u32,
+    crc: u32,
+}
+
+impl BatchFingerprint {
+    fn record_count(self) -> u64 {
+        u64::from(self.last_delta) + 1
+    }
+
+    fn last_offset(self) -> i64 {
+        self.base_offset + i64::from(self.last_delta)
+    }
+}
+
+/// What a broker has written as leader and not acknowledged yet.
+#[derive(Debug, Default)]
+pub struct UnackedBatches(BTreeMap<PartitionId, VecDeque<BatchFingerprint>>);
+
+impl UnackedBatches {
+    /// Takes in an event of a leader.
+    pub fn on_event(&mut self, event: &EventKind) {
+        let EventKind::Appended { partition, first, last, crc, .. } = event else { return };
+        let batches = self.0.entry(*partition).or_default();
+        // Later batches of an earlier leadership were truncated.
+        while batches.back().is_some_and(|batch| batch.base_offset >= *first) {
+            batches.pop_back();
+        }
+        if batches.len() >= UNACKED_MAX {
+            batches.pop_front();
+        }
+        batches.push_back(BatchFingerprint {
+            base_offset: *first,
+            last_delta: u32::try_from(last - first).unwrap_or(0),
+            crc: *crc,
+        });
+    }
+
+    /// Removes the acknowledged batch at an offset.
+    fn remove(&mut self, id: PartitionId, base_offset: i64) -> Option<BatchFingerprint> {
+        let batches = self.0.get_mut(&id)?;
+        let at = batches.binary_search_by_key(&base_offset, |batch| batch.base_offset).ok()?;
+        batches.remove(at)
+    }
+
+    /// Notes the batches that a response acknowledges. A batch of an earlier request, perhaps to a leader that failed before it answered, is read from the log.
+    pub fn acknowledge(
+        &mut self,
+        receipts: &AckAudit,
+        (broker, store): (&Broker, &BrokerStore),
+        response: &ProduceResponse,
+    ) {
+        for topic in &response.responses {
+            let by_name = || broker.image().topic_by_name(topic.name.as_str()).map(|topic| topic.id);
+            let by_id = Some(topic.topic_id).filter(|id| !id.is_nil()).map(kafkarium_protocol::ids::TopicId);
+            let Some(id) = by_id.or_else(by_name) else { continue };
+            for partition in
+                topic.partition_responses.iter().filter(|partition| partition.error_code == ErrorCode::None.code())
+            {
+                let id = PartitionId::new(id, partition.index);
+                let own = self.remove(id, partition.base_offset);
+                let repeated =
+                    || batch_at(broker, store, id, partition.base_offset).filter(|it| !receipts.contains(id, *it));
+                if let Some(receipt) = own.or_else(repeated) {
+                    receipts.record(id, receipt);
+                }
+            }
+        }
+    }
+}
+
+/// The acknowledged batches of one partition, by the result of their check.
+#[derive(Debug, Default)]
+struct PartitionAudit {
+    /// Records that were acknowledged.
+    acked: u64,
+    /// Not compared yet with the log of the current leader.
+    waiting: VecDeque<BatchFingerprint>,
+    /// Batches that it has,
+    present: VecDeque<BatchFingerprint>,
+    /// ... and batches that it does not have.
+    missing: Vec<BatchFingerprint>,
+    /// The leader epoch of these results.
+    epoch: i32,
+    /// The metadata has named the partition: if it no longer does, it was deleted.
+    is_known: bool,
+}
+
+impl PartitionAudit {
+    fn len(&self) -> usize {
+        self.waiting.len() + self.present.len() + self.missing.len()
+    }
+
+    /// Takes in the results for the first receipts that wait.
+    fn apply_results(&mut self, verdict: CheckResult) {
+        if verdict.epoch > self.epoch {
+            self.epoch = verdict.epoch;
+            // Another leader may lack what the one before had, and have what that one lacked.
+            let again: Vec<BatchFingerprint> = self.missing.drain(..).chain(self.present.drain(..)).collect();
+            self.waiting.extend(again);
+        }
+        for status in verdict.statuses {
+            let Some(receipt) = self.waiting.pop_front() else { return };
+            match status {
+                BatchStatus::Present => self.present.push_back(receipt),
+                BatchStatus::Missing => self.missing.push(receipt),
+                BatchStatus::Expired => {}
+            }
+        }
+    }
+}
+
+/// Tracks the batches that were acknowledged to producers, to check that their leaders still have them.
+#[derive(Debug, Default)]
+pub struct AckAudit {
+    is_enabled: AtomicBool,
+    partitions: Mutex<BTreeMap<PartitionId, PartitionAudit>>,
+    /// Receipts since the last clean-up, in case no check follows.
+    added_since_prune: AtomicUsize,
+    /// One check at a time.
+    checking: Mutex<()>,
+}
+
+/// The result for a batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum BatchStatus {
+    Present,
+    Missing,
+    /// Retention or compaction has removed it.
+    Expired,
+}
+
+/// A leader's results for the first receipts that wait.
+#[derive(Debug, PartialEq, Eq)]
+struct CheckResult {
+    epoch: i32,
+    statuses: Vec<BatchStatus>,
+}
+
+/// The first receipts of partitions that a broker leads.
+type CheckRequest = Vec<(PartitionId, Vec<BatchFingerprint>)>;
+
+impl AckAudit {
+    /// Follows all acknowledged records from now on.
+    pub fn enable(&self) {
+        self.is_enabled.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether acknowledged records are followed.
+    pub fn is_enabled(&self) -> bool {
+        self.is_enabled.load(Ordering::Relaxed)
+    }
+
+    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAudit>> {
+        self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether a batch was acknowledged before.
+    fn contains(&self, id: PartitionId, receipt: BatchFingerprint) -> bool {
+        let partitions = self.partitions();
+        partitions.get(&id).is_some_and(|audit| {
+            // A repeated batch is among the last.
+            let followed = audit.waiting.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
+            followed.into_iter().any(|known| *known == receipt)
+        })
+    }
+
+    fn record(&self, id: PartitionId, receipt: BatchFingerprint) {
+        let mut partitions = self.partitions();
+        let audit = partitions.entry(id).or_default();
+        audit.acked += receipt.record_count();
+        audit.waiting.push_back(receipt);
+        if self.added_since_prune.fetch_add(1, Ordering::Relaxed) >= TRACKED_MAX {
+            self.evict_oldest(&mut partitions);
+        }
+    }
+
+    /// Forgets receipts beyond the limit, first the oldest that were found.
+    fn evict_oldest(&self, partitions: &mut BTreeMap<PartitionId, PartitionAudit>) {
+        self.added_since_prune.store(0, Ordering::Relaxed);
+        let tracked: usize = partitions.values().map(PartitionAudit::len).sum();
+        let beyond = tracked.saturating_sub(TRACKED_MAX);
+        for audit in partitions.values_mut().filter(|_| beyond > 0) {
+            let share = (audit.len() * beyond).div_ceil(tracked);
+            let present = share.min(audit.present.len());
+            audit.present.drain(..present);
+            let waiting = (share - present).min(audit.waiting.len());
+            audit.waiting.drain(..waiting);
+        }
+    }
+
+    /// Forgets receipts beyond the limit, and partitions that were deleted.
+    fn prune(&self, image: &MetadataImage) {
+        let mut partitions = self.partitions();
+        partitions.retain(|id, audit| {
+            let is_there = image.partition(*id).is_some();
+            audit.is_known |= is_there;
+            is_there || !audit.is_known
+        });
+        self.evict_oldest(&mut partitions);
+    }
+
+    /// The receipts that each leader checks next. `all`: also for partitions where none wait, which may have a new leader. `silent`: partitions to leave out.
+    fn next_requests(
+        &self,
+        image: &MetadataImage,
+        all: bool,
+        silent: &BTreeSet<PartitionId>,
+    ) -> BTreeMap<BrokerId, CheckRequest> {
+        let mut requests: BTreeMap<BrokerId, (CheckRequest, usize)> = BTreeMap::new();
+        for (id, audit) in self.partitions().iter().filter(|(id, _)| !silent.contains(id)) {
+            let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
+            let (request, count) = requests.entry(leader).or_default();
+            let receipts: Vec<BatchFingerprint> =
+                audit.waiting.iter().copied().take(CHECK_BATCHES_MAX.saturating_sub(*count)).collect();
+            if all || !receipts.is_empty() {
+                *count += receipts.len();
+                request.push((*id, receipts));
+            }
+        }
+        requests
+            .into_iter()
+            .map(|(id, (request, _))| (id, request))
+            .filter(|(_, request)| !request.is_empty())
+            .collect()
+    }
+
+    fn apply_results(&self, verdicts: Vec<(PartitionId, CheckResult)>) {
+        let mut partitions = self.partitions();
+        for (id, verdict) in verdicts {
+            if let Some(audit) = partitions.get_mut(&id) {
+                audit.apply_results(verdict);
+            }
+        }
+    }
+
+    /// The results so far, by topic; `responded`: the partitions whose leaders have responded.
+    fn report(&self, image: &MetadataImage, responded: &BTreeSet<PartitionId>) -> Vec<TopicLedger> {
+        let mut topics: BTreeMap<String, TopicLedger> = BTreeMap::new();
+        for (id, audit) in &*self.partitions() {
+            let Some(topic) = image.topics.get(&id.topic) else { continue };
+            let ledger = topics
+                .entry(topic.name.clone())
+                .or_insert_with(|| TopicLedger { topic: topic.name.clone(), ..TopicLedger::default() });
+            let records = |receipts: &mut dyn Iterator<Item = &BatchFingerprint>| {
+                receipts.map(|receipt| receipt.record_count()).sum::<u64>()
+            };
+            ledger.acked += audit.acked;
+            ledger.lost += records(&mut audit.missing.iter());
+            // A leader that does not answer may have lost them.
+            let unconfirmed = audit.present.iter().filter(|_| !responded.contains(id));
+            ledger.unchecked += records(&mut audit.waiting.iter().chain(unconfirmed));
+            let mut missing = audit.missing.clone();
+            missing.sort_unstable_by_key(|receipt| receipt.base_offset);
+            let runs = missing.chunk_by(|one, next| one.last_offset() + 1 >= next.base_offset);
+            let range = |run: &[BatchFingerprint]| LostRange {
+                partition: id.partition,
+                first_offset: run[0].base_offset,
+                last_offset: run.iter().map(|receipt| receipt.last_offset()).max().unwrap_or(0),
+            };
+            let capacity = LOST_RANGES_MAX.saturating_sub(ledger.losses.len());
+            ledger.losses.extend(runs.take(capacity).map(range));
+        }
+        topics.into_values().collect()
+    }
+}
+
+/// The batch that a leader has at an offset.
+fn batch_at(broker: &Broker, store: &BrokerStore, id: PartitionId, base_offset: i64) -> Option<BatchFingerprint> {
+    let mut found = None;
+    let visit = &mut |header: &BatchHeader| {
+        found = Some(BatchFingerprint {
+            base_offset: header.base_offset,
+            last_delta: u32::try_from(header.last_offset_delta).unwrap_or(0),
+            crc: header.crc,
+        });
+        ControlFlow::Break(())
+    };
+    store.scan(broker.leader_log(id)?.log, base_offset, visit).ok()?;
+    found.filter(|receipt| receipt.base_offset == base_offset)
+}
+
+/// Looks for acknowledged batches in a broker's log; `None`: it is not the leader, or cannot read.
+fn check_partition(
+    broker: &Broker,
+    store: &BrokerStore,
+    id: PartitionId,
+    receipts: &[BatchFingerprint],
+) -> Option<CheckResult> {
+    let led = broker.leader_log(id)?;
+    let fates = find_batches(receipts, led.clean_end, |from, visit| store.scan(led.log, from, visit).is_ok())?;
+    Some(CheckResult { epoch: led.leader_epoch, statuses: fates })
+}
+
+/// Looks for batches among the headers that `scan` visits from an offset on. Retention or compaction may have removed those before `clean_end`.
+fn find_batches(
+    receipts: &[BatchFingerprint],
+    clean_end: i64,
+    scan: impl FnOnce(i64, &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>) -> bool,
+) -> Option<Vec<BatchStatus>> {
+    let mut statuses = vec![BatchStatus::Expired; receipts.len()];
+    let mut sought: Vec<usize> = (0..receipts.len()).filter(|at| receipts[*at].base_offset >= clean_end).collect();
+    sought.sort_unstable_by_key(|at| receipts[*at].base_offset);
+    sought.iter().for_each(|at| statuses[*at] = BatchStatus::Missing);
+    let Some(first) = sought.first() else { return Some(statuses) };
+    let mut rest = sought.iter().copied().peekable();
+    let could_read = scan(receipts[*first].base_offset, &mut |header| {
+        while let Some(at) = rest.next_if(|at| receipts[*at].base_offset <= header.base_offset) {
+            let receipt = receipts[at];
+            if (receipt.base_offset, receipt.last_offset(), receipt.crc)
+                == (header.base_offset, header.last_offset(), header.crc)
+            {
+                statuses[at] = BatchStatus::Present;
+            }
+        }
+        if rest.peek().is_none() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    });
+    could_read.then_some(statuses)
+}
+
+impl Supervisor {
+    /// What was acknowledged and what of it is lost, after checking for up to `limit`.
+    pub(super) fn audit(&self, limit: Duration) -> Vec<TopicLedger> {
+        let receipts = &self.host.ack_audit;
+        let _one = receipts.checking.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = Instant::now() + limit;
+        let (mut is_first, mut silent, mut responded) = (true, BTreeSet::new(), BTreeSet::new());
+        loop {
+            self.refresh_groups(Some(Vec::new()));
+            let image = std::sync::Arc::clone(self.host.watch().observer.image());
+            receipts.prune(&image);
+            let requests = receipts.next_requests(&image, is_first, &silent);
+            silent.extend(requests.values().flatten().map(|(id, _)| *id));
+            let receivers: Vec<_> =
+                requests.into_iter().filter_map(|(leader, request)| self.send_check(leader, request)).collect();
+            let responses = receivers.into_iter().filter_map(|receiver| receiver.recv_timeout(RESPONSE_TIMEOUT).ok());
+            let verdicts: Vec<(PartitionId, CheckResult)> = responses.flatten().collect();
+            for (id, _) in &verdicts {
+                silent.remove(id);
+                responded.insert(*id);
+            }
+            let is_over = verdicts.is_empty() || Instant::now() >= until;
+            receipts.apply_results(verdicts);
+            if is_over {
+                return receipts.report(&image, &responded);
+            }
+            is_first = false;
+        }
+    }
+
+    fn send_check(
+        &self,
+        leader: BrokerId,
+        request: CheckRequest,
+    ) -> Option<std::sync::mpsc::Receiver<Vec<(PartitionId, CheckResult)>>> {
+        let (reply, receiver) = channel();
+        let check = move |broker: &Broker, store: &BrokerStore| {
+            let compared = request
+                .into_iter()
+                .filter_map(|(id, receipts)| Some((id, check_partition(broker, store, id, &receipts)?)));
+            // The caller may have given up.
+            drop(reply.send(compared.collect()));
+        };
+        let slots = self.slots();
+        slots.get(&leader)?.mailbox.send_control(ControlMessage::Inspect(Box::new(check))).then_some(receiver)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::batch::HEADER_SIZE;
+
+    fn fingerprint(base_offset: i64, crc: u32) -> BatchFingerprint {
+        BatchFingerprint { base_offset, last_delta: 9, crc }
+    }
+
+    fn batch_header(base_offset: i64, crc: u32) -> BatchHeader {
+        BatchHeader {
+            base_offset,
+            last_offset_delta: 9,
+            record_count: 10,
+            crc,
+            ..BatchHeader::parse(&[0; HEADER_SIZE])
+        }
+    }
+
+    fn statuses_of(receipts: &[BatchFingerprint], clean_end: i64, log: &[BatchHeader]) -> Vec<BatchStatus> {
+        let scan = |from, visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>| {
+            let _ = log.iter().filter(|header| header.last_offset() >= from).try_for_each(visit);
+            true
+        };
+        find_batches(receipts, clean_end, scan).expect("it can be read")
+    }
+
+    #[test]
+    fn a_batch_is_lost_if_its_offset_is_empty_or_has_another() {
+        use BatchStatus::{Expired, Missing, Present};
+        let log = [batch_header(10, 1), batch_header(20, 2), batch_header(30, 9)];
+        let receipts = [fingerprint(20, 2), fingerprint(10, 1), fingerprint(30, 3), fingerprint(40, 4)];
+        assert_eq!(statuses_of(&receipts, 0, &log), [Present, Present, Missing, Missing]);
+        assert_eq!(statuses_of(&receipts, 20, &log), [Present, Expired, Missing, Missing]);
+        assert_eq!(statuses_of(&receipts, 50, &log), [Expired; 4]);
+        assert_eq!(
+            statuses_of(&[fingerprint(30, 3), fingerprint(30, 9)], 0, &log),
+            [Missing, Present],
+            "two were promised one place"
+        );
+        assert_eq!(find_batches(&receipts, 0, |_, _| false), None, "who cannot read knows nothing");
+    }
+
+    #[test]
+    fn a_new_leader_is_checked_for_every_batch_again() {
+        use BatchStatus::{Missing, Present};
+        let mut audit = PartitionAudit {
+            waiting: VecDeque::from([fingerprint(0, 1), fingerprint(10, 2)]),
+            ..PartitionAudit::default()
+        };
+        audit.apply_results(CheckResult { epoch: 0, statuses: vec![Present, Missing] });
+        assert_eq!((audit.present.len(), audit.missing.len(), audit.waiting.len()), (1, 1, 0));
+        audit.waiting.push_back(fingerprint(20, 3));
+        audit.apply_results(CheckResult { epoch: 1, statuses: vec![Present] });
+        assert_eq!((audit.present.len(), audit.missing.len(), audit.waiting.len()), (1, 0, 2));
+        audit.apply_results(CheckResult { epoch: 1, statuses: vec![Present, Missing] });
+        assert_eq!(
+            (audit.present.len(), audit.missing.as_slice()),
+            (2, &[fingerprint(0, 1)][..]),
+            "what was missing turned up"
+        );
+    }
+
+    #[test]
+    fn an_audit_that_never_runs_evicts_the_oldest_batches() {
+        let receipts = AckAudit::default();
+        let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
+        for first in 0..2 * TRACKED_MAX as i64 + 10 {
+            receipts.record(partition, fingerprint(first * 10, 1));
+        }
+        let partitions = receipts.partitions();
+        assert!(partitions[&partition].len() <= 2 * TRACKED_MAX);
+        assert_eq!(partitions[&partition].waiting.back(), Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1)));
+    }
+
+    #[test]
+    fn only_what_is_acknowledged_is_followed() {
+        let mut written = UnackedBatches::default();
+        let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
+        for first in [0, 10, 20] {
+            written.on_event(&EventKind::Appended {
+                partition,
+                leader_epoch: 0,
+                first,
+                last: first + 9,
+                producer_id: -1,
+                producer_epoch: -1,
+                base_sequence: -1,
+                crc: 7,
+            });
+        }
+        assert_eq!((written.remove(partition, 10), written.remove(partition, 10)), (Some(fingerprint(10, 7)), None));
+        assert_eq!(written.remove(partition, 0), Some(fingerprint(0, 7)));
+    }
+}

@@ -1,0 +1,118 @@
+//! The HTTP API's access to a live cluster.
+//!
+//! Invariants: a response shows the cluster after the request arrived. The only request to the brokers is a census.
+//!
+//! Not here: the data (`census`), and the format of events (`events.rs`).
+
+use crate::live::backend::ObserverThread;
+use crate::live::events::JsonEventEncoder;
+use crate::live::handle::LiveCluster;
+use kafkarium_admin::net::address::format_host_port;
+use kafkarium_command::{Command, CommandExecutor, Reply};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, JsonEvent, ReportScope, TopicLedger};
+use serde_json::Value;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long one request may check acknowledged records; the next request checks the rest.
+const AUDIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most connections that other programs may have open.
+const CONNECTIONS_MAX: usize = 4_096;
+
+/// The `ClusterApi` of a live cluster, which the HTTP server uses.
+struct LiveApi {
+    cluster: LiveCluster,
+    /// Connections that are reserved for other programs.
+    max_connections: usize,
+    encoder: Mutex<JsonEventEncoder>,
+    /// Keeps the recording running; `None` if the operating system has no thread for it.
+    _watching: Option<Arc<ObserverThread>>,
+}
+
+impl LiveCluster {
+    /// Access for other programs.
+    pub fn api(&self) -> Arc<dyn ClusterApi> {
+        let max_connections = self.inner.host.connection_limit.lend(CONNECTIONS_MAX);
+        self.inner.host.ack_audit.enable();
+        let _watching = self.observer_thread().ok();
+        Arc::new(LiveApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _watching })
+    }
+}
+
+impl CommandExecutor for LiveApi {
+    fn execute(&self, command: Command) -> Reply {
+        self.cluster.execute(command)
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        self.cluster.recording()
+    }
+
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
+        self.cluster.recent_events()
+    }
+}
+
+impl ClusterApi for LiveApi {
+    fn report(&self, scope: &ReportScope) -> ClusterReport {
+        let supervisor = &self.cluster.inner;
+        supervisor.refresh_scope(scope);
+        let mut report = if scope.is_small() {
+            supervisor.host.watch().observer.report(scope)
+        } else {
+            // On a copy: no other thread waits for it.
+            let copy = supervisor.host.watch().observer.clone_for_recording();
+            copy.report(scope)
+        };
+        let host = supervisor.options.advertised_host();
+        let slots = supervisor.slots();
+        for broker in &mut report.brokers {
+            let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
+            broker.address = Some(format_host_port(&host, slot.address.port()));
+            if let (Some(counts), Some(service)) = (&mut broker.counts, &slot.service) {
+                (counts.requests, counts.took) = (service.requests.counts_by_api(), service.requests.latency());
+            }
+        }
+        report
+    }
+
+    fn ledger(&self) -> Option<Vec<TopicLedger>> {
+        Some(self.cluster.inner.audit(AUDIT_TIMEOUT))
+    }
+
+    fn events_after(&self, after: u64, timeout: Duration) -> EventPage {
+        let history = &self.cluster.inner.host.history;
+        let (until, mut version) = (Instant::now() + timeout, history.version());
+        let (events, has_gap) = loop {
+            let (events, has_gap) = history.events_after(after);
+            let left = until.saturating_duration_since(Instant::now());
+            if has_gap || !events.is_empty() || left.is_zero() {
+                break (events, has_gap);
+            }
+            version = history.wait_for_change(version, left);
+        };
+        let mut page = EventPage { events: Vec::new(), has_gap, last_id: after };
+        let mut lines = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
+        lines.encode(&self.cluster, &events, |event, json| {
+            page.last_id = event.number;
+            page.events.extend(json.map(|json| JsonEvent { at_ms: event.at.as_millis(), json }));
+            true
+        });
+        page
+    }
+
+    fn check_ready(&self) -> Result<(), String> {
+        match self.cluster.wait_ready(Duration::ZERO) {
+            Err(error) if !error.is_partial() => Err(error.to_string()),
+            _ => Ok(()),
+        }
+    }
+
+    fn set_http_url(&self, url: &str) {
+        self.cluster.inner.host.watch().observer.set_http_url(url);
+    }
+
+    fn max_connections(&self) -> usize {
+        self.max_connections
+    }
+}

@@ -1,0 +1,276 @@
+//! [`LiveBackend`]: the console's access to a live cluster.
+//!
+//! Invariants: no call waits for a broker. A thread requests snapshots while a port exists, commands run on threads of
+//! their own and reply through [`ConsoleBackend::replies`], and the runtime of the sockets reads records.
+//!
+//! Not here: the view (`observation`), and commands (`execute.rs`).
+
+use crate::live::LiveCluster;
+use crate::live::execute::PAUSED_ERROR;
+use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
+use kafkarium_command::{
+    CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply, command_docs, complete, parse_line,
+    resolve_selector,
+};
+use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::view::{
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, LessonView, NewPassword,
+    PredictedEffect, ReadRequest, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+/// How often snapshots are requested while there are no events.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_millis(200);
+/// ... and how often at most.
+const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
+
+/// The least time between two runs of the same query.
+const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A lesson that is played on the cluster itself. No call waits for a broker.
+pub trait LiveLessonDriver: Send {
+    /// Takes an action of the reader. It waits while another one is executed.
+    fn handle_action(&self, action: LessonAction);
+    /// What is shown of it.
+    fn view(&self) -> LessonView;
+    /// Whether the view has changed since it was last read.
+    fn has_changed(&self) -> bool;
+}
+
+/// The console's backend for a live cluster.
+pub struct LiveBackend {
+    cluster: LiveCluster,
+    commands: Vec<CommandDoc>,
+    requests: ConsoleRequests,
+    _observer: Arc<ObserverThread>,
+    /// Whether messages are recorded for it.
+    captures_messages: bool,
+    /// The lesson that is played on it.
+    lesson: Option<Box<dyn LiveLessonDriver>>,
+}
+
+impl LiveBackend {
+    /// Opens a door.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    pub fn open(cluster: &LiveCluster) -> std::io::Result<LiveBackend> {
+        Ok(LiveBackend {
+            _observer: cluster.observer_thread()?,
+            cluster: cluster.clone(),
+            // Commands that only a simulated cluster has, such as going back in time, are not offered.
+            commands: command_docs()
+                .into_iter()
+                .filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
+                .collect(),
+            requests: ConsoleRequests::default(),
+            captures_messages: false,
+            lesson: None,
+        })
+    }
+
+    /// The same with a lesson that is played on this cluster.
+    pub fn with_lesson(mut self, lesson: Box<dyn LiveLessonDriver>) -> LiveBackend {
+        self.lesson = Some(lesson);
+        self
+    }
+
+    /// Records messages only while they are in view.
+    fn set_capturing(&mut self, is_enabled: bool) {
+        let recorder = &self.cluster.inner.host.wire;
+        match (std::mem::replace(&mut self.captures_messages, is_enabled), is_enabled) {
+            (false, true) => recorder.add_watcher(),
+            (true, false) => recorder.remove_watcher(),
+            _ => {}
+        }
+    }
+}
+
+impl Drop for LiveBackend {
+    fn drop(&mut self) {
+        self.set_capturing(false);
+        self.requests.close(&self.cluster.inner.workload);
+    }
+}
+
+/// Requests the brokers' snapshots regularly and records them, until it is dropped.
+pub struct ObserverThread(Arc<AtomicBool>);
+
+impl Drop for ObserverThread {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+impl LiveCluster {
+    /// Watches the cluster. All callers share one thread.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    pub(super) fn observer_thread(&self) -> std::io::Result<Arc<ObserverThread>> {
+        let mut observer = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(observer) = observer.upgrade() {
+            return Ok(observer);
+        }
+        self.inner.host.watch().begin_recording();
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let (weak, stopped) = (Arc::downgrade(&self.inner), Arc::clone(&is_stopped));
+        std::thread::Builder::new().name("observer".to_owned()).spawn(move || {
+            let mut version = 0;
+            while !stopped.load(Ordering::Relaxed) {
+                let Some(supervisor) = weak.upgrade() else { return };
+                supervisor.refresh();
+                std::thread::sleep(SNAPSHOT_MIN_INTERVAL);
+                version = supervisor.host.history.wait_for_change(version, SNAPSHOT_INTERVAL);
+            }
+        })?;
+        let new = Arc::new(ObserverThread(is_stopped));
+        *observer = Arc::downgrade(&new);
+        Ok(new)
+    }
+}
+
+impl ConsoleBackend for LiveBackend {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        self.set_capturing(request.wire.is_some());
+        let host = &self.cluster.inner.host;
+        let mut view = host.watch().view(request);
+        if let Some(request) = &request.wire {
+            let clock = &host.clock;
+            let mut wire = host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
+            if matches!(view.clock, ClockMode::Rewound { .. }) {
+                wire.rewind_to(view.at_ms * 1_000);
+            }
+            view.wire = Some(wire);
+        }
+        view.lesson = self.lesson.as_ref().map(|lesson| lesson.view());
+        let others = match self.cluster.inner.external_clients.load(Ordering::Relaxed) {
+            0 => None,
+            1 => Some("Another program is connected to the cluster.".to_owned()),
+            count => Some(format!("{count} other programs are connected to the cluster.")),
+        };
+        let loses: Vec<String> = view.host.quit_loses.take().into_iter().chain(others).collect();
+        view.host.quit_loses = Some(loses.join(" ")).filter(|text| !text.is_empty());
+        Arc::new(view)
+    }
+
+    fn changed(&mut self) -> ViewChange {
+        if self.lesson.as_ref().is_some_and(|lesson| lesson.has_changed()) {
+            return ViewChange::State;
+        }
+        self.cluster.inner.host.watch().observer.change_since_view()
+    }
+
+    fn submit(&mut self, line: &str) -> CommandId {
+        let cluster = self.cluster.clone();
+        match parse_line(line) {
+            Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_outcome()),
+            Err(error) => {
+                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), next: String::new() })
+            }
+        }
+    }
+
+    fn replies(&mut self) -> Vec<CommandReply> {
+        self.requests.replies()
+    }
+
+    fn await_reply(&mut self, limit: Duration) {
+        self.requests.await_reply(limit);
+    }
+
+    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+        let command = parse_line(line).ok()?;
+        self.cluster.inner.host.watch().observer.predict_effect(&command)
+    }
+
+    fn undo_of(&self, line: &str) -> Option<String> {
+        let command = parse_line(line).ok()?;
+        let pinned =
+            resolve_selector(command, |selector| self.cluster.inner.host.watch().observer.resolve_brokers(selector))
+                .ok()?;
+        pinned.undo().map(|undo| undo.to_string())
+    }
+
+    fn complete(&self, line: &str) -> Completion {
+        complete(line, &self.cluster.inner.host.watch().observer)
+    }
+
+    fn command_history(&self) -> Result<CommandHistory, String> {
+        let inner = &self.cluster.inner;
+        let topics = inner.host.watch().observer.topic_create_commands();
+        Ok(CommandHistory {
+            topics,
+            brokers: inner.options.brokers,
+            seed: None,
+            entries: inner.faults().history().to_vec(),
+            now: Duration::from_millis(inner.host.clock.now().as_millis()),
+        })
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        self.cluster.recording()
+    }
+
+    fn commands(&self) -> &[CommandDoc] {
+        &self.commands
+    }
+
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        self.cluster.inner.host.watch().observer.topic_summaries(containing, limit)
+    }
+
+    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+        let inner = &self.cluster.inner;
+        let rejection = inner.host.clock.is_paused().then(|| PAUSED_ERROR.to_owned());
+        self.requests.produce(&inner.workload, draft, rejection)
+    }
+
+    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+        self.requests.open_reader(&self.cluster.inner.workload, request)
+    }
+
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+        self.cluster.inner.workload.poll_tail(tail, limit)
+    }
+
+    fn close_tail(&mut self, tail: TailId) {
+        self.requests.close_tail(&self.cluster.inner.workload, tail);
+    }
+
+    fn send_query(&mut self, line: &str) {
+        self.requests.run_in_background(line, self.cluster.clone());
+    }
+
+    fn poll_query(&mut self) -> Option<(String, Reply)> {
+        self.requests.take_background_reply()
+    }
+
+    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+        let (cluster, new) = (self.cluster.clone(), new.clone());
+        Some(
+            self.requests
+                .spawn_command(&format!("user {}", new.user), move || cluster.set_password(&new).into_outcome()),
+        )
+    }
+
+    fn set_sql_query(&mut self, query: Option<&str>) {
+        let cluster = self.cluster.clone();
+        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.watch().observer.event_log_json()));
+        self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
+    }
+
+    fn sql(&self) -> Option<SqlState> {
+        self.requests.sql_state()
+    }
+
+    fn lesson_action(&mut self, action: LessonAction) {
+        match (&self.lesson, action) {
+            (Some(_), LessonAction::Leave) => self.lesson = None,
+            (Some(lesson), action) => lesson.handle_action(action),
+            (None, _) => {}
+        }
+    }
+}

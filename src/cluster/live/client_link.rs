@@ -1,0 +1,87 @@
+//! Faults on the connections between a broker and its clients: when requests arrive, and when responses are sent.
+//!
+//! A client's connection is TCP, so a fault never removes data from it. On a cut or held link the data waits until the
+//! fault is removed; lost data is sent again and arrives late; a client with a shorter timeout gives up. The faults are
+//! those of the host's links, as between brokers.
+//!
+//! Invariants: without faults no state of the host is read. Requests and responses of a connection keep their order.
+//!
+//! Not here: opening a connection, which the kernel does, so it works over a cut link too; and closing it: when a
+//! broker's process ends, its connections are reset.
+
+use crate::live::flow_control::ReadGate;
+use crate::live::host::BrokerHost;
+use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The network link between one broker and its clients, with its injected faults.
+pub struct ClientLink {
+    host: Arc<BrokerHost>,
+    broker: BrokerId,
+    is_faulty: AtomicBool,
+    is_outbound_stopped: AtomicBool,
+    inbound: ReadGate,
+}
+
+impl ClientLink {
+    /// The link of a broker that starts, with the active faults.
+    pub fn new(host: Arc<BrokerHost>, broker: BrokerId) -> ClientLink {
+        let link = ClientLink {
+            host,
+            broker,
+            is_faulty: AtomicBool::new(false),
+            is_outbound_stopped: AtomicBool::new(false),
+            inbound: ReadGate::default(),
+        };
+        link.reload_faults();
+        link
+    }
+
+    /// Reads the faults again.
+    pub fn reload_faults(&self) {
+        let (inbound, outbound) =
+            self.host.with_links(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
+        let healthy = LinkFaults::default();
+        self.is_faulty.store(inbound != healthy || outbound != healthy, Ordering::SeqCst);
+        self.is_outbound_stopped.store(outbound.is_stopped(), Ordering::SeqCst);
+        self.inbound.set_closed(inbound.is_stopped());
+    }
+
+    /// Whether the link may have a fault.
+    pub fn is_faulty(&self) -> bool {
+        self.is_faulty.load(Ordering::SeqCst)
+    }
+
+    /// Waits until bytes of clients can arrive.
+    pub async fn wait_readable(&self) {
+        self.inbound.wait_open().await;
+    }
+
+    /// Whether bytes to clients can leave.
+    pub fn may_write(&self) -> bool {
+        !self.is_outbound_stopped.load(Ordering::SeqCst)
+    }
+
+    /// When a client's frame of this size arrives if it is sent now.
+    pub fn request_arrival(&self, bytes: usize) -> Instant {
+        self.host.client_arrival((CLIENTS, self.broker), bytes)
+    }
+
+    /// When a frame of this size reaches its client if it is sent now.
+    pub fn response_arrival(&self, bytes: usize) -> Instant {
+        self.host.client_arrival((self.broker, CLIENTS), bytes)
+    }
+
+    /// Cluster time now.
+    pub fn now(&self) -> Instant {
+        self.host.clock.now()
+    }
+
+    /// The real moment of a moment of cluster time; `None` while time is paused.
+    pub fn real_deadline(&self, at: Instant) -> Option<std::time::Instant> {
+        self.host.clock.real_deadline(at)
+    }
+}

@@ -1,0 +1,299 @@
+//! Finds the process on this machine that a client's connection belongs to.
+//!
+//! Linux lists the sockets of connections (`/proc/net/tcp`) and of processes (`/proc/PID/fd`). On other systems, and
+//! for processes of other users, the process is unknown.
+//!
+//! Invariants: the search runs once for all new connections, and uses a small part of the time at most. Earlier traffic
+//! of a connection is assigned afterwards. Only the process id and the program's name are used, never its arguments.
+//!
+//! Not here: what follows from it (`pipelines`).
+
+use crate::live::supervisor::Supervisor;
+use kafkarium_observer::client_counters::ConnectionReport;
+use kafkarium_observer::observation::client_traffic::LocalProcess;
+use kafkarium_protocol::ids::ConnectionId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::net::{IpAddr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The least time between two searches,
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
+/// ... which is also at least this many times the duration of the last one.
+const SCAN_BACKOFF_FACTOR: u32 = 50;
+/// The most letters of a name.
+const NAME_MAX: usize = 64;
+
+/// The two ends of a connection, the client's first.
+pub type SocketPair = (SocketAddr, SocketAddr);
+
+/// Maps client connections to the local processes that opened them.
+#[derive(Debug, Default)]
+pub struct ClientProcesses {
+    known: BTreeMap<ConnectionId, Option<LocalProcess>>,
+    /// What connections did whose processes were not searched yet.
+    waiting: Vec<ConnectionReport>,
+    next_scan: Option<Instant>,
+}
+
+impl ClientProcesses {
+    /// Takes in what connections did. Returns that of connections whose process is known, or cannot be found.
+    fn resolve_pending(
+        &mut self,
+        activity: Vec<ConnectionReport>,
+        ends: &BTreeMap<ConnectionId, SocketPair>,
+    ) -> Vec<ConnectionReport> {
+        self.waiting.extend(activity);
+        let is_new = self.waiting.iter().any(|entry| !self.known.contains_key(&entry.connection));
+        let now = Instant::now();
+        if is_new && self.next_scan.is_none_or(|at| at <= now) {
+            let unresolved = self.waiting.iter().map(|entry| entry.connection);
+            let unresolved: BTreeMap<ConnectionId, Option<SocketPair>> =
+                unresolved.filter(|id| !self.known.contains_key(id)).map(|id| (id, ends.get(&id).copied())).collect();
+            self.known.retain(|id, _| ends.contains_key(id));
+            let sockets = socket_inodes(unresolved.values().flatten());
+            let mut processes = find_socket_owners(sockets.values().copied().collect());
+            for (id, ends) in unresolved {
+                let socket = ends.and_then(|ends| sockets.get(&ends).copied());
+                self.known.insert(id, socket.and_then(|socket| processes.get_mut(&socket).cloned()));
+            }
+            self.next_scan = Some(now + SCAN_INTERVAL.max(now.elapsed() * SCAN_BACKOFF_FACTOR));
+        }
+        let (known, waiting) =
+            std::mem::take(&mut self.waiting).into_iter().partition(|one| self.known.contains_key(&one.connection));
+        self.waiting = waiting;
+        known
+    }
+
+    /// The process of a connection, if it is known.
+    pub fn process_of(&self, connection: ConnectionId) -> Option<LocalProcess> {
+        self.known.get(&connection).cloned().flatten()
+    }
+}
+
+impl Supervisor {
+    /// What clients did since the last call, once their processes were searched.
+    pub(super) fn client_activity(&self, client_processes: &mut ClientProcesses) -> Vec<ConnectionReport> {
+        let slots = self.slots();
+        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
+        drop(slots);
+        let mut activity = Vec::new();
+        for (service, _) in &services {
+            activity.append(&mut service.take_accounts());
+        }
+        if activity.is_empty() && client_processes.waiting.is_empty() {
+            return activity;
+        }
+        let mut ends = BTreeMap::new();
+        for (service, address) in &services {
+            ends.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
+        }
+        client_processes.resolve_pending(activity, &ends)
+    }
+}
+
+impl Supervisor {
+    /// How many other programs are connected to brokers: processes of this machine, and other machines.
+    pub(super) fn count_external_clients(&self, client_processes: &ClientProcesses) -> usize {
+        let slots = self.slots();
+        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
+        drop(slots);
+        let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());
+        for (service, address) in &services {
+            for (id, connection) in service.connections().iter() {
+                let (client, broker) = connection.socket_addrs(*address);
+                match client_processes.process_of(*id) {
+                    Some(process) => _ = processes.insert(process.pid),
+                    None if client.ip() != broker.ip() => _ = machines.insert(client.ip()),
+                    None => {}
+                }
+            }
+        }
+        processes.iter().len() + machines.iter().len()
+    }
+}
+
+/// The number of the client's socket of each connection that has both ends on this machine.
+fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a SocketPair>) -> BTreeMap<SocketPair, u64> {
+    let unresolved: BTreeMap<SocketPair, ()> = unresolved.map(|ends| (*ends, ())).collect();
+    if unresolved.is_empty() {
+        return BTreeMap::new();
+    }
+    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| fs::read_to_string(path).unwrap_or_default());
+    let found = tables.iter().flat_map(|table| table.lines().skip(1)).filter_map(parse_socket_line);
+    found.filter(|(ends, _)| unresolved.contains_key(ends)).collect()
+}
+
+/// A line of `/proc/net/tcp`: `sl local_address rem_address st queues tr when retrnsmt uid timeout inode …`.
+fn parse_socket_line(line: &str) -> Option<(SocketPair, u64)> {
+    let mut fields = line.split_whitespace().skip(1);
+    let ends = (parse_hex_address(fields.next()?)?, parse_hex_address(fields.next()?)?);
+    Some((ends, fields.nth(6)?.parse().ok()?))
+}
+
+/// `0100007F:2384`: words of four bytes in the machine's order, and the port.
+fn parse_hex_address(text: &str) -> Option<SocketAddr> {
+    let (ip, port) = text.split_once(':')?;
+    let words = ip.as_bytes().chunks(8).map(|word| u32::from_str_radix(std::str::from_utf8(word).ok()?, 16).ok());
+    let bytes: Vec<u8> = words.collect::<Option<Vec<u32>>>()?.into_iter().flat_map(u32::to_ne_bytes).collect();
+    let ip = match bytes.len() {
+        4 => IpAddr::from(<[u8; 4]>::try_from(bytes).ok()?),
+        16 => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
+        _ => return None,
+    };
+    Some(canonical_address(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?)))
+}
+
+/// An address of IPv4 as one, however it is written.
+pub fn canonical_address(address: SocketAddr) -> SocketAddr {
+    SocketAddr::new(address.ip().to_canonical(), address.port())
+}
+
+/// The processes that have these sockets open. The youngest are checked first, until all sockets are found.
+fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
+    let mut found = BTreeMap::new();
+    if unresolved.is_empty() {
+        return found;
+    }
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    let mut pids: Vec<u32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
+    pids.sort_by(|one, other| other.cmp(one));
+    // The cluster's own clients are known by their names.
+    for pid in pids.into_iter().filter(|pid| *pid != std::process::id()) {
+        let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+        let sockets = files.filter_map(|file| {
+            let target = fs::read_link(file.path()).ok()?;
+            target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse::<u64>().ok()
+        });
+        let own: Vec<u64> = sockets.filter(|socket| unresolved.contains(socket)).collect();
+        if own.is_empty() {
+            continue;
+        }
+        let process = LocalProcess { pid, name: Arc::from(process_name(pid)) };
+        unresolved.retain(|socket| !own.contains(socket));
+        found.extend(own.into_iter().map(|socket| (socket, process.clone())));
+        if unresolved.is_empty() {
+            break;
+        }
+    }
+    found
+}
+
+/// What a process is called: its program, or what an interpreter runs.
+fn process_name(pid: u32) -> String {
+    let program = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default().trim().to_owned();
+    let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    let arguments: Vec<String> =
+        arguments.split(|byte| *byte == 0).skip(1).map(|one| String::from_utf8_lossy(one).into_owned()).collect();
+    let name = interpreted_program(&program, &arguments).unwrap_or(program);
+    name.chars().filter(|ch| !ch.is_control()).take(NAME_MAX).collect()
+}
+
+/// Options of interpreters whose value is a word of its own.
+const OPTIONS_WITH_VALUE: [&str; 14] = [
+    "-cp",
+    "-classpath",
+    "--class-path",
+    "-p",
+    "--module-path",
+    "--add-opens",
+    "--add-exports",
+    "--add-modules",
+    "--add-reads",
+    "-X",
+    "-W",
+    "-r",
+    "--require",
+    "--import",
+];
+
+/// The program that an interpreter runs, if it looks like the name of one. Other arguments may be secrets.
+fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String> {
+    let is_java = interpreter == "java";
+    let endings: &[&str] = match interpreter {
+        "java" => &[".jar"],
+        name if name.starts_with("python") => &[".py"],
+        "node" | "deno" | "bun" | "MainThread" => &[".js", ".mjs", ".cjs", ".ts"],
+        "ruby" => &[".rb"],
+        _ => return None,
+    };
+    let mut rest = arguments.iter();
+    let named = loop {
+        let arg = rest.next()?;
+        match arg.as_str() {
+            "-jar" | "-m" | "--module" => break rest.next()?,
+            option if OPTIONS_WITH_VALUE.contains(&option) => _ = rest.next()?,
+            option if option.starts_with('-') => {}
+            _ => break arg,
+        }
+    };
+    let file = Path::new(named).file_name()?.to_str()?;
+    let is_name = |text: &str| !text.is_empty() && text.chars().all(|ch| ch.is_alphanumeric() || "._-$".contains(ch));
+    let is_file = endings.iter().any(|ending| file.ends_with(ending));
+    let is_module = !is_file && named.contains('.') && is_name(named) && (is_java || interpreter.starts_with("python"));
+    match (is_file && is_name(file), is_module) {
+        (true, _) => Some(file.to_owned()),
+        // org.apache.kafka.connect.cli.ConnectDistributed
+        (_, true) if is_java => {
+            named.rsplit('.').next().filter(|class| class.starts_with(char::is_uppercase)).map(str::to_owned)
+        }
+        (_, true) => Some(named.clone()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::{Ipv4Addr, Ipv6Addr, TcpListener, TcpStream};
+
+    #[test]
+    fn a_line_of_the_table_is_read() {
+        let line = "   3: 0100007F:C3F8 0100007F:2384 01 00000000:00000000 00:00000000 00000000  1000        0 48213 1 0000 20 4 30 10 -1";
+        let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 0xC3F8));
+        let remote = SocketAddr::from((Ipv4Addr::LOCALHOST, 0x2384));
+        assert_eq!(parse_socket_line(line), Some(((local, remote), 48_213)));
+        let six = "00000000000000000000000001000000:2384";
+        assert_eq!(parse_hex_address(six), Some(SocketAddr::from((Ipv6Addr::LOCALHOST, 0x2384))));
+        assert_eq!(parse_hex_address("0000000000000000FFFF00000100007F:2384"), Some(remote), "IPv4 in IPv6");
+        assert_eq!([parse_hex_address(""), parse_hex_address("x:1"), parse_hex_address("0100007F")], [None; 3]);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_socket_of_a_connection_is_found() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
+        let client = TcpStream::connect(listener.local_addr().expect("an address")).expect("a connection");
+        let ends = (client.local_addr().expect("an address"), client.peer_addr().expect("an address"));
+        let other = (ends.0, SocketAddr::from((Ipv4Addr::LOCALHOST, 1)));
+        let found = socket_inodes([ends, other].iter());
+        assert_eq!(found.keys().collect::<Vec<_>>(), [&ends]);
+    }
+
+    #[test]
+    fn an_interpreter_is_named_after_its_script_and_no_argument_leaks() {
+        let run = |line: &str| {
+            let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
+            interpreted_program(&args[0], &args[1..])
+        };
+        for (line, name) in [
+            (
+                "java -Xmx1g -cp /a:/b org.apache.kafka.connect.cli.ConnectDistributed /x.properties",
+                Some("ConnectDistributed"),
+            ),
+            ("java --add-opens java.base/java.lang=ALL -jar /opt/shop.jar secret", Some("shop.jar")),
+            ("python3 -u /srv/billing.py --password hunter2", Some("billing.py")),
+            ("python3 -m shop.billing", Some("shop.billing")),
+            ("python3 -c print(1)", None),
+            ("node --require ./x.js hunter2", None),
+            ("node index.js", Some("index.js")),
+            ("billing --password hunter2", None),
+            ("java hunter2", None),
+            ("java -cp", None),
+        ] {
+            assert_eq!(run(line).as_deref(), name, "{line}");
+        }
+    }
+}

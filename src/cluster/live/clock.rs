@@ -1,0 +1,188 @@
+//! The monotonic clock of all brokers, which can be paused and slowed down, and which leaves out the times when the
+//! machine was stalled.
+//!
+//! Invariants: it never goes back. Between two ticks it advances by [`STALL_THRESHOLD`] at most, so no broker sees the jump after
+//! a laptop has slept; a late tick removes the rest permanently. The wall clock is never slowed down.
+//!
+//! Not here: the ticks (the supervisor), and timers (the brokers' threads use [`LiveClock::real_deadline`]).
+
+use kafkarium_engine::time::{Instant, WallTime};
+use std::sync::{PoisonError, RwLock};
+use std::time::{Duration, Instant as RealInstant, SystemTime, UNIX_EPOCH};
+
+/// How often the supervisor ticks.
+pub const TICK_INTERVAL: Duration = Duration::from_millis(50);
+/// A tick that is late by more than this means that the machine was stalled.
+pub const STALL_THRESHOLD: Duration = Duration::from_millis(100);
+/// Thousandths: as fast as real time.
+const NORMAL_SPEED: u32 = 1_000;
+
+/// The clock of a live cluster.
+#[derive(Debug)]
+pub struct LiveClock {
+    state: RwLock<ClockState>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct ClockState {
+    /// Cluster time at `since`.
+    base: Instant,
+    /// The real moment from which on cluster time has run at `speed_permille`.
+    since: RealInstant,
+    speed_permille: u32,
+    is_paused: bool,
+    last_tick: RealInstant,
+}
+
+impl ClockState {
+    fn time_at(&self, real: RealInstant) -> Instant {
+        if self.is_paused {
+            return self.base;
+        }
+        // At most what the next tick accepts.
+        let real = real.min(self.last_tick + TICK_INTERVAL + STALL_THRESHOLD);
+        let elapsed = real.saturating_duration_since(self.since);
+        self.base + elapsed * self.speed_permille / NORMAL_SPEED
+    }
+
+    fn rebase(&mut self, real: RealInstant) {
+        self.base = self.time_at(real);
+        self.since = real;
+    }
+}
+
+impl Default for LiveClock {
+    fn default() -> LiveClock {
+        let now = RealInstant::now();
+        LiveClock {
+            state: RwLock::new(ClockState {
+                base: Instant::ZERO,
+                since: now,
+                speed_permille: NORMAL_SPEED,
+                is_paused: false,
+                last_tick: now,
+            }),
+        }
+    }
+}
+
+impl LiveClock {
+    fn read(&self) -> ClockState {
+        *self.state.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn update<R>(&self, change: impl FnOnce(&mut ClockState, RealInstant) -> R) -> R {
+        let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
+        let now = RealInstant::now();
+        change(&mut state, now)
+    }
+
+    /// Cluster time now.
+    pub fn now(&self) -> Instant {
+        self.read().time_at(RealInstant::now())
+    }
+
+    /// Wall time now, `skew_ms` milliseconds off.
+    pub fn wall(&self, skew_ms: i64) -> WallTime {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        WallTime(i64::try_from(since.as_millis()).unwrap_or(i64::MAX).saturating_add(skew_ms))
+    }
+
+    /// The real moment at which cluster time will be `at`, if its speed does not change; `None` while time is paused.
+    pub fn real_deadline(&self, at: Instant) -> Option<RealInstant> {
+        let state = self.read();
+        if state.is_paused {
+            return None;
+        }
+        let real = RealInstant::now();
+        let left = at.since(state.time_at(real));
+        Some(real + left * NORMAL_SPEED / state.speed_permille)
+    }
+
+    /// Pauses or resumes time. False if nothing changes.
+    pub fn set_paused(&self, is_paused: bool) -> bool {
+        self.update(|state, now| {
+            let changes = state.is_paused != is_paused;
+            if changes {
+                state.rebase(now);
+                state.is_paused = is_paused;
+            }
+            changes
+        })
+    }
+
+    /// Whether time is paused.
+    pub fn is_paused(&self) -> bool {
+        self.read().is_paused
+    }
+
+    /// Sets the speed in thousandths of real time.
+    ///
+    /// # Panics
+    /// If it is zero: that is what pausing is for.
+    pub fn set_speed(&self, permille: u32) {
+        assert!(permille > 0, "time that does not run is paused");
+        self.update(|state, now| {
+            state.rebase(now);
+            state.speed_permille = permille;
+        });
+    }
+
+    /// The speed in thousandths of real time.
+    pub fn speed_permille(&self) -> u32 {
+        self.read().speed_permille
+    }
+
+    /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
+    pub fn tick(&self) -> Option<Duration> {
+        self.update(|state, now| {
+            let late = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
+            let stalled = (late > STALL_THRESHOLD).then_some(late);
+            // `rebase` sees the old tick and so keeps the excess out.
+            state.rebase(now);
+            state.last_tick = now;
+            stalled
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A clock and the moment that its state calls now.
+    fn state() -> (ClockState, RealInstant) {
+        let clock = LiveClock::default();
+        let state = clock.read();
+        (state, state.since)
+    }
+
+    #[test]
+    fn a_slowed_clock_runs_slower_and_a_paused_one_stands() {
+        let (mut state, start) = state();
+        let at = |n: u64| start + Duration::from_millis(n);
+        state.last_tick = at(1_000);
+        assert_eq!(state.time_at(at(100)).as_millis(), 100);
+        state.rebase(at(100));
+        state.speed_permille = 100;
+        assert_eq!(state.time_at(at(1_100)).as_millis(), 200);
+        state.rebase(at(1_100));
+        state.is_paused = true;
+        assert_eq!(state.time_at(at(9_000)).as_millis(), 200);
+    }
+
+    #[test]
+    fn a_late_tick_is_taken_out() {
+        let clock = LiveClock::default();
+        clock.update(|state, now| {
+            let ago = now - Duration::from_secs(5);
+            (state.since, state.last_tick) = (ago, ago);
+        });
+        let before = clock.now();
+        assert!(before.as_millis() <= 150, "nobody sees the jump: {before}");
+        let stalled = clock.tick().expect("a stall");
+        assert!(stalled >= Duration::from_millis(4_900));
+        assert!(clock.now() >= before && clock.now().as_millis() < 1_000);
+        assert_eq!(clock.tick(), None);
+    }
+}

@@ -1,0 +1,333 @@
+//! Events as JSON, for the output of `serve` and for HTTP.
+//!
+//! ```text
+//! {"at_ms":412,"broker":1,"event":"leader_elected","id":"1:17","partition":"orders-0","leader":3,"leader_epoch":4}
+//! ```
+//!
+//! Invariants: `event` is the name in snake case, `at_ms` the broker's time. Names and fields keep their meanings; new
+//! ones can be added. Only events are written, no progress.
+//!
+//! Not here: the source of events.
+
+use crate::event_json::describe;
+use crate::live::{ClusterEvent, ClusterEventKind, ExitReason, FaultCategory, HostEvent, LiveCluster};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::peer::EventId;
+use serde_json::{Value, json};
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Writes facts with the names of their topics, even if a topic was deleted in the meantime.
+#[derive(Debug, Default)]
+pub struct JsonEventEncoder {
+    /// Of all topics seen so far.
+    names: BTreeMap<TopicId, String>,
+}
+
+impl JsonEventEncoder {
+    /// Passes each event and its JSON line (`None`: it has none) to `emit`, until that returns false.
+    pub fn encode(
+        &mut self,
+        cluster: &LiveCluster,
+        events: &[ClusterEvent],
+        emit: impl FnMut(&ClusterEvent, Option<Value>) -> bool,
+    ) {
+        self.encode_with(|| cluster.topic_names(), events, emit);
+    }
+
+    fn encode_with(
+        &mut self,
+        fetch_names: impl Fn() -> BTreeMap<TopicId, String>,
+        events: &[ClusterEvent],
+        mut emit: impl FnMut(&ClusterEvent, Option<Value>) -> bool,
+    ) {
+        // The brokers are asked once for all names that are missing: a topic may be gone.
+        let fetched = OnceCell::new();
+        for event in events {
+            if let ClusterEventKind::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
+                // No broker knows its name yet when its first leaders are reported.
+                self.names.insert(*id, topic.clone());
+            }
+            let line = match &event.kind {
+                ClusterEventKind::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
+                    let known = self.names.get(&topic);
+                    known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
+                }),
+                ClusterEventKind::Host(host) => Some(host_to_json(event.id, event.cause, event.at, host)),
+            };
+            if !emit(event, line) {
+                break;
+            }
+        }
+        self.names.extend(fetched.into_inner().into_iter().flatten());
+    }
+}
+
+/// The line of an event that has this id and cause, and when it was; `None` if it is progress and no fact. `name_of` knows the topics.
+fn to_json<'n>(
+    (id, cause, at): (EventId, Option<EventId>, Instant),
+    kind: &EventKind,
+    name_of: &dyn Fn(TopicId) -> Option<&'n str>,
+) -> Option<Value> {
+    if !kind.is_state_change() {
+        return None;
+    }
+    let (name, mut line) = describe(kind, name_of);
+    line["at_ms"] = json!(at.as_millis());
+    line["broker"] = broker_json(id.broker);
+    line["event"] = json!(name);
+    line["id"] = id_text(id);
+    // A rebalance has a cause in words.
+    if let (Some(cause), None) = (cause, line.get("cause")) {
+        line["cause"] = id_text(cause);
+    }
+    Some(line)
+}
+
+/// The line of an event of the host itself. `event` is always `host`, and `event` is the name. `what` has all in one string, for programs from before there were
+/// fields.
+pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
+    let (name, fields) = describe_host(event);
+    let mut line = json!({
+        "at_ms": at.as_millis(), "event": "host", "fact": name, "id": id_text(id), "what": what_field(event),
+    });
+    if let Some(cause) = cause {
+        line["cause"] = id_text(cause);
+    }
+    if let (Some(line), Value::Object(fields)) = (line.as_object_mut(), fields) {
+        line.extend(fields);
+    }
+    line
+}
+
+/// A fact's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
+fn describe_host(event: &HostEvent) -> (&'static str, Value) {
+    let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    match event {
+        HostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
+        HostEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
+        HostEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
+        HostEvent::BrokerEnded { broker, how } => {
+            let (how, reason) = match how {
+                ExitReason::Stopped => ("stopped", None),
+                ExitReason::Killed => ("killed", None),
+                ExitReason::PowerLost => ("power_lost", None),
+                ExitReason::Crashed { message } => ("crashed", Some(message)),
+            };
+            ("broker_ended", json!({"subject": broker, "how": how, "reason": reason}))
+        }
+        HostEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
+        HostEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
+        HostEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
+        HostEvent::FaultBegan { sort, text, brokers } => {
+            ("fault_began", json!({"sort": fault_name(*sort), "text": text, "brokers": brokers}))
+        }
+        HostEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
+        HostEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
+        HostEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
+        HostEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
+        HostEvent::ClientRefused { peer, reason } => {
+            ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
+        }
+        HostEvent::Warning { text } => ("warning", json!({"text": text})),
+    }
+}
+
+/// The field `what`. It has the form of Rust's debug output, with names that do not change.
+fn what_field(event: &HostEvent) -> String {
+    let id = |broker_json: &BrokerId| format!("BrokerId({broker_json})");
+    let (name, fields) = match event {
+        HostEvent::BrokerStarting { broker: broker_json } => ("BrokerStarting", format!("broker: {}", id(broker_json))),
+        HostEvent::BrokerRunning { broker: broker_json } => ("BrokerRunning", format!("broker: {}", id(broker_json))),
+        HostEvent::BrokerStopping { broker: broker_json } => ("BrokerStopping", format!("broker: {}", id(broker_json))),
+        HostEvent::BrokerEnded { broker: broker_json, how } => {
+            let how = match how {
+                ExitReason::Stopped => "Stopped".to_owned(),
+                ExitReason::Killed => "Killed".to_owned(),
+                ExitReason::PowerLost => "PowerLost".to_owned(),
+                ExitReason::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
+            };
+            ("BrokerEnded", format!("broker: {}, how: {how}", id(broker_json)))
+        }
+        HostEvent::Suspended { broker: broker_json } => ("Suspended", format!("broker: {}", id(broker_json))),
+        HostEvent::Resumed { broker: broker_json } => ("Resumed", format!("broker: {}", id(broker_json))),
+        HostEvent::Wiped { broker: broker_json } => ("Wiped", format!("broker: {}", id(broker_json))),
+        HostEvent::FaultBegan { sort, text, brokers } => {
+            let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
+            let sort: String = fault_name(*sort).split('_').map(capitalized).collect();
+            let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
+            ("FaultBegan", format!("sort: {sort}, text: {text:?}, brokers: [{brokers}]"))
+        }
+        HostEvent::FaultEnded { text, broker: broker_json } => {
+            let broker_json = broker_json
+                .as_ref()
+                .map_or_else(|| "None".to_owned(), |broker_json| format!("Some({})", id(broker_json)));
+            ("FaultEnded", format!("text: {text:?}, broker: {broker_json}"))
+        }
+        HostEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
+        HostEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
+        HostEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
+        HostEvent::ClientRefused { peer, reason } => ("ClientRefused", format!("peer: {peer}, reason: {reason:?}")),
+        HostEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
+    };
+    format!("{name} {{ {fields} }}")
+}
+
+fn fault_name(sort: FaultCategory) -> &'static str {
+    match sort {
+        FaultCategory::LinkCut => "link_cut",
+        FaultCategory::LinkSlow => "link_slow",
+        FaultCategory::LinkLossy => "link_lossy",
+        FaultCategory::DiskSlow => "disk_slow",
+        FaultCategory::DiskFault => "disk_fault",
+        FaultCategory::Clock => "clock",
+        FaultCategory::Access => "access",
+    }
+}
+
+/// The host's own events have no broker.
+fn broker_json(broker: BrokerId) -> Value {
+    if broker == EventId::HOST { Value::Null } else { json!(broker) }
+}
+
+/// `2:17`, the seventeenth event of broker 2; the host's begin with 0.
+fn id_text(id: EventId) -> Value {
+    json!(format!("{}:{}", id.broker, id.seq))
+}
+
+/// The sentence for records that a disk has lost, which people see too.
+pub fn format_data_loss(event: &Value) -> Option<String> {
+    let (broker, partition) = (&event["broker"], event["partition"].as_str().unwrap_or("a partition"));
+    let offsets = || match (event["from"].as_i64(), event["until"].as_i64()) {
+        (Some(from), Some(until)) => format!("offsets {from} to {}", until - 1),
+        (from, _) => format!("offsets from {} on", from.unwrap_or(0)),
+    };
+    let verb =
+        |certain: &'static str, perhaps: &'static str| if event["is_certain"] == true { certain } else { perhaps };
+    let reason = event["reason"].as_str().unwrap_or_default();
+    match event["event"].as_str()? {
+        "log_damaged" => {
+            Some(format!("broker {broker} {} {} of {partition}: {reason}", verb("lacks", "may lack"), offsets()))
+        }
+        "leads_with_loss" => {
+            let are = verb("are", "may be");
+            Some(format!("{} of {partition} {are} lost: no other replica is complete", offsets()))
+        }
+        "store_damaged" => Some(format!("the store of broker {broker} is damaged: {reason}")),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_engine::observe::{ElectionReason, GroupEvent};
+    use kafkarium_protocol::ids::PartitionId;
+    use uuid::Uuid;
+
+    const HEAD: (EventId, Option<EventId>, Instant) = (
+        EventId { broker: BrokerId(1), seq: 17 },
+        Some(EventId { broker: EventId::HOST, seq: 3 }),
+        Instant::from_millis(412),
+    );
+
+    #[test]
+    fn an_event_is_a_json_line_with_topic_names() {
+        let orders = TopicId(Uuid::from_u128(7));
+        let names = |topic| (topic == orders).then_some("orders");
+        let kind = EventKind::LeaderElected {
+            partition: PartitionId::new(orders, 0),
+            leader: Some(BrokerId(3)),
+            leader_epoch: 4,
+            reason: ElectionReason::InSync,
+        };
+        let expected = json!({
+            "at_ms": 412, "broker": 1, "event": "leader_elected", "id": "1:17", "cause": "0:3",
+            "partition": "orders-0", "leader": 3, "leader_epoch": 4, "reason": "in_sync",
+        });
+        assert_eq!(to_json(HEAD, &kind, &names), Some(expected));
+        let deleted = EventKind::NotEnoughReplicas { partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1) };
+        let line = to_json(HEAD, &deleted, &names).expect("a fact");
+        assert_eq!(line["partition"], json!(format!("{}-1", Uuid::from_u128(8).simple())));
+    }
+
+    #[test]
+    fn a_topic_has_its_name_before_any_broker_knows_it() {
+        let orders = TopicId(Uuid::from_u128(7));
+        let partition = PartitionId::new(orders, 0);
+        let (leader, reason) = (Some(BrokerId(3)), ElectionReason::Created);
+        let kinds = [
+            EventKind::TopicCreated { topic: "orders".to_owned(), id: orders, partitions: 1 },
+            EventKind::LeaderElected { partition, leader, leader_epoch: 0, reason },
+        ];
+        let event = |(number, kind): (u64, EventKind)| {
+            let (id, cause, at) = HEAD;
+            ClusterEvent { number, id, cause, at, kind: ClusterEventKind::Broker(kind) }
+        };
+        let events: Vec<ClusterEvent> = (1..).zip(kinds).map(event).collect();
+        let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
+        // Read one by one, as they happen, and no broker has applied anything.
+        for event in events {
+            lines.encode_with(BTreeMap::new, &[event], |_, line| {
+                partitions.push(line.expect("a fact")["partition"].clone());
+                true
+            });
+        }
+        assert_eq!(partitions, [Value::Null, json!("orders-0")]);
+    }
+
+    #[test]
+    fn a_rebalance_has_its_cause_as_text() {
+        let (group, cause) = ("billing".to_owned(), "a member joined".to_owned());
+        let kind = EventKind::Group(GroupEvent::Rebalancing { group, generation: 2, cause });
+        assert_eq!(to_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
+    }
+
+    #[test]
+    fn progress_is_not_written() {
+        assert_eq!(to_json(HEAD, &EventKind::MetadataCommitted { offset: 3 }, &|_| None), None);
+    }
+
+    #[test]
+    fn what_the_host_does_has_fields_beside_its_old_string() {
+        let (id, at) = (EventId { broker: EventId::HOST, seq: 3 }, Instant::from_millis(7));
+        let line = host_to_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
+        let expected = json!({
+            "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
+            "what": "BrokerStarting { broker: BrokerId(1) }",
+        });
+        assert_eq!(line, expected);
+        let how = ExitReason::Crashed { message: "no space".to_owned() };
+        let line = host_to_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), how });
+        assert_eq!(
+            (&line["how"], &line["reason"], &line["cause"]),
+            (&json!("crashed"), &json!("no space"), &json!("0:3"))
+        );
+    }
+
+    #[test]
+    fn the_field_what_keeps_its_text() {
+        let (one, text) = (BrokerId(1), || "a \"b\"".to_owned());
+        for (event, what) in [
+            (HostEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
+            (
+                HostEvent::BrokerEnded { broker: one, how: ExitReason::Crashed { message: text() } },
+                r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
+            ),
+            (
+                HostEvent::FaultBegan { sort: FaultCategory::LinkCut, text: text(), brokers: vec![one, BrokerId(2)] },
+                r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
+            ),
+            (
+                HostEvent::FaultEnded { text: text(), broker: Some(one) },
+                r#"FaultEnded { text: "a \"b\"", broker: Some(BrokerId(1)) }"#,
+            ),
+            (HostEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
+        ] {
+            assert_eq!(what_field(&event), what);
+        }
+    }
+}

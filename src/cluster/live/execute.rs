@@ -1,0 +1,371 @@
+//! The live host's part of commands (`cluster/execute`).
+//!
+//! Invariants: a command that needs time is refused while the cluster is paused. A command can be undone only after it
+//! has succeeded.
+//!
+//! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
+
+use crate::execute::{BrokerInfo, DiskFault, Host, ProcessState, StopMode, execute, report_scope, with_http_url};
+use crate::live::handle::LiveCluster;
+use crate::live::history::ExitReason;
+use crate::live::status::BrokerPhase;
+use crate::live::supervisor::is_alive;
+use crate::options::Durability;
+use kafkarium_admin::Transport;
+use kafkarium_admin::scram_users::{self, DEFAULT_ITERATIONS};
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::{
+    BrokerSelector, Command, CommandExecutor, DisplayRecord, DropCommand, LinkCommand, Predicate, Reply, RunLimit,
+    UserCommand, resolve_selector,
+};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::command_history::HistoryEntry;
+use kafkarium_observer::view::{BrokerCard, NewPassword, Pipelines, ReadRequest};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_workload::commands::WorkloadClients;
+use serde_json::Value;
+use std::sync::{Arc, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A broker that is still fenced after this long is reported.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a command waits for an election, in real time.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long it takes until the first rates are known, in real time.
+const RATES_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How often a predicate is checked while no event arrives.
+const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// The error of a command that needs time while time is paused.
+pub(super) const PAUSED_ERROR: &str = "paused: `run` continues";
+
+impl CommandExecutor for LiveCluster {
+    fn execute(&self, command: Command) -> Reply {
+        let supervisor = &self.inner;
+        if command.needs_running_clock() && supervisor.host.clock.is_paused() {
+            return Reply::failed(PAUSED_ERROR);
+        }
+        let mut host = self.clone();
+        let command = match resolve_selector(command, |selector| host.resolve_brokers(selector)) {
+            Ok(command) => command,
+            Err(reason) => return Reply::failed(reason),
+        };
+        let began = supervisor.host.clock.now();
+        let reply = execute(&mut host, &command);
+        if command == Command::Status {
+            let url = supervisor.host.watch().observer.http().map(str::to_owned);
+            return with_http_url(reply, url.as_deref());
+        }
+        if !reply.is_done() {
+            return reply;
+        }
+        supervisor.faults().drop_obsolete_undo(&command);
+        let is_undoable = !matches!(command, Command::Undo | Command::Run { .. } | Command::Resume { .. });
+        if let Some(undo) = command.undo().filter(|_| is_undoable) {
+            supervisor.faults().push_undo(undo);
+        }
+        if !command.is_query() {
+            let so_far = |moment: kafkarium_engine::time::Instant| Duration::from_millis(moment.as_millis());
+            let ended_at = so_far(supervisor.host.clock.now());
+            supervisor.faults().record_command(HistoryEntry {
+                started_at: so_far(began),
+                ended_at,
+                command: command.redacted(),
+            });
+        }
+        reply
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        self.inner.refresh_groups(None);
+        let recording = self.inner.host.watch().recording();
+        recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
+    }
+
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
+        self.inner.refresh_groups(Some(Vec::new()));
+        Ok(self.inner.host.watch().observer.event_log_json())
+    }
+}
+
+impl LiveCluster {
+    /// Lets a user log in with a password.
+    pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
+        if self.inner.host.clock.is_paused() {
+            return Reply::failed(PAUSED_ERROR);
+        }
+        match self.clone().transport() {
+            Ok(mut transport) => scram_users::run_set_password(new, DEFAULT_ITERATIONS, &mut *transport),
+            Err(reason) => Reply::failed(reason),
+        }
+    }
+
+    fn execute_pause(&self, is_paused: bool) -> Reply {
+        let state = if is_paused { "paused" } else { "running" };
+        let already = if self.inner.set_paused(is_paused) { "" } else { " already" };
+        Reply::done(format!("The cluster is{already} {state}."))
+    }
+
+    fn execute_speed(&self, permille: u32) -> Reply {
+        if !(100..=1_000).contains(&permille) {
+            return Reply::unavailable("a live cluster runs at 1 to 0.1: slower worlds are simulated ones");
+        }
+        self.inner.set_speed(permille);
+        Reply::done(format!("Time runs at {}.", f64::from(permille) / 1_000.0))
+    }
+
+    /// Checks the cluster until a condition holds, for `within` at most.
+    fn poll_until<T>(&self, within: Duration, mut check: impl FnMut(&LiveCluster) -> (bool, T)) -> T {
+        let until = Instant::now() + within;
+        let mut version = self.inner.host.history.version();
+        loop {
+            let (is_done, found) = check(self);
+            let left = until.saturating_duration_since(Instant::now());
+            if is_done || left.is_zero() {
+                return found;
+            }
+            version = self.inner.host.history.wait_for_change(version, left.min(POLL_INTERVAL));
+        }
+    }
+}
+
+impl Host for LiveCluster {
+    fn execute_specific(&mut self, command: &Command) -> Option<Reply> {
+        Some(match command {
+            Command::Pause => self.execute_pause(true),
+            Command::Run { far: RunLimit::Unlimited } => self.execute_pause(false),
+            Command::Speed { speed } => self.execute_speed(speed.permille),
+            Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch => {
+                Reply::unavailable("only a simulated world can be stepped and rewound: `kafkarium up --sim` has one")
+            }
+            Command::Plant { .. } => Reply::unavailable(
+                "only a simulated world's brokers can be given a bug of Kafka's history: `kafkarium up --sim` has one",
+            ),
+            Command::Message(_) | Command::Break { .. } => Reply::unavailable(
+                "only a simulated world's messages can be stopped one by one: `kafkarium up --sim` has one",
+            ),
+            _ => return None,
+        })
+    }
+
+    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        let is_elected = match selector {
+            BrokerSelector::Controller | BrokerSelector::CoordinatorOf(_) => true,
+            BrokerSelector::LeaderOf(partition) => self.inner.host.watch().observer.partition_id(partition).is_some(),
+            BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
+        };
+        let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
+        let ids = self.poll_until(timeout, |cluster| {
+            if !matches!(selector, BrokerSelector::Ids(_)) {
+                cluster.inner.refresh_scope(&ReportScope::BROKERS);
+            }
+            let found = cluster.inner.host.watch().observer.resolve_brokers(selector);
+            (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
+        })?;
+        if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
+    }
+
+    fn query_cluster<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
+        self.inner.refresh_scope(scope);
+        check(&self.inner.host.watch().observer)
+    }
+
+    fn pipelines(&mut self) -> Pipelines {
+        self.poll_until(RATES_TIMEOUT, |cluster| {
+            cluster.inner.refresh_groups(None);
+            let watch = cluster.inner.host.watch();
+            (watch.observer.has_client_rates(), watch.observer.pipelines(0))
+        })
+    }
+
+    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        if self.inner.host.clock.is_paused() {
+            return Err(PAUSED_ERROR.to_owned());
+        }
+        self.inner.workload.read_existing(request, max)
+    }
+
+    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult {
+        self.poll_until(within, |cluster| {
+            let verdict = cluster.clone().query_cluster(&report_scope(predicate), |query| predicate.check(query));
+            (verdict.holds, verdict)
+        })
+    }
+
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
+        self.inner.refresh_scope(&ReportScope::BROKERS);
+        Some(Arc::clone(self.inner.host.watch().observer.image()))
+    }
+
+    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState> {
+        self.inner.slots().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
+            (false, _) => ProcessState::Ended,
+            (true, true) => ProcessState::Suspended,
+            (true, false) => ProcessState::Running,
+        })
+    }
+
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
+        let directory = self.inner.slots().get(&id)?.member.directory;
+        Some((directory, self.inner.roster().voters().contains_key(&id)))
+    }
+
+    fn list_brokers(&mut self) -> Vec<BrokerInfo> {
+        self.inner.refresh_scope(&ReportScope::BROKERS);
+        let cards = self.inner.host.watch().observer.broker_cards(1);
+        let listed = |card: &BrokerCard| BrokerInfo {
+            id: card.id,
+            port: card.port,
+            state: card.state.clone(),
+            leaders: card.leaders,
+            replicas: card.replicas,
+            rack: card.rack.clone(),
+        };
+        cards.iter().map(listed).collect()
+    }
+
+    fn stop_broker(&mut self, id: BrokerId, how: StopMode) {
+        match how {
+            StopMode::Stop => self.inner.stop(id),
+            StopMode::Kill => self.inner.kill(id),
+            StopMode::PowerLoss => self.inner.power_loss(id),
+        };
+    }
+
+    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
+        if is_suspended {
+            self.inner.suspend(id)
+        } else {
+            self.inner.resume(id)
+        };
+    }
+
+    fn replace_disk(&mut self, id: BrokerId) -> Result<(), String> {
+        self.inner.kill(id);
+        self.inner.wipe(id).map_err(|error| format!("broker {id}: {error}"))
+    }
+
+    fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
+        self.inner.restart(id).map(drop).map_err(|error| error.to_string())
+    }
+
+    fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
+        if LiveCluster::wait_serving(self, id, START_TIMEOUT) {
+            return Ok(());
+        }
+        let phase = self.inner.slots().get(&id).map(|slot| slot.status.phase());
+        Err(match phase {
+            Some(BrokerPhase::Ended(ExitReason::Crashed { message })) => {
+                Reply::failed(format!("broker {id} crashed: {message}"))
+            }
+            Some(BrokerPhase::Ended(_)) | None => Reply::failed(format!("broker {id} was ended before it was up")),
+            _ => Reply::timed_out(format!(
+                "broker {id} runs and is still fenced after {} s: is there a controller?",
+                START_TIMEOUT.as_secs()
+            )),
+        })
+    }
+
+    fn add_broker(&mut self) -> Result<BrokerId, String> {
+        let id = self.inner.add_broker().map_err(|error| error.to_string())?;
+        self.start_broker(id)?;
+        Ok(id)
+    }
+
+    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String> {
+        self.inner.remove_broker(id).map(drop).map_err(|error| error.to_string())
+    }
+
+    fn change_links(&mut self, command: &LinkCommand) {
+        self.inner.change_links(command);
+    }
+
+    fn drop_next(&mut self, command: &DropCommand) {
+        self.inner.drop_next(command);
+    }
+
+    fn check_has_disks(&self) -> Result<(), String> {
+        if self.inner.options.durability == Durability::Memory {
+            return Err("the brokers use no disk in mode `memory` (--ephemeral)".to_owned());
+        }
+        Ok(())
+    }
+
+    fn change_disk(&mut self, id: BrokerId, fault: DiskFault) {
+        match fault {
+            DiskFault::Slow(by) => self.inner.slow_disk(id, by),
+            DiskFault::Full => self.inner.fill_disk(id),
+            DiskFault::Failing => self.inner.fail_disk(id),
+            DiskFault::None => self.inner.heal_disk(id),
+        }
+    }
+
+    fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String> {
+        self.inner.corrupt_disk(id, partition, offset)
+    }
+
+    fn skew_clock(&mut self, id: BrokerId, ms: i64) {
+        self.inner.skew_clock(id, ms);
+    }
+
+    fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+        self.inner.change_certificates(ids, is_expired)
+    }
+
+    fn change_user(&mut self, command: &UserCommand) -> Result<(), String> {
+        self.inner.change_user(command)
+    }
+
+    fn restore_users(&mut self) -> Result<(), String> {
+        self.inner.restore_users()
+    }
+
+    fn heal(&mut self) {
+        self.inner.heal();
+    }
+
+    fn heal_count(&mut self) -> u64 {
+        self.inner.faults().heal_count
+    }
+
+    fn cluster_time(&self) -> kafkarium_engine::time::Instant {
+        self.inner.host.clock.now()
+    }
+
+    fn sleep(&mut self, time: Duration, heals: u64) -> bool {
+        !self.poll_until(time, |cluster| {
+            let is_healed = cluster.inner.faults().heal_count > heals;
+            (is_healed, is_healed)
+        })
+    }
+
+    fn take_undo(&mut self) -> Result<Option<Command>, String> {
+        let mut faults = self.inner.faults();
+        let needs_time = faults.next_undo().is_some_and(Command::needs_running_clock);
+        if needs_time && self.inner.host.clock.is_paused() {
+            return Err(PAUSED_ERROR.to_owned());
+        }
+        Ok(faults.pop_undo())
+    }
+
+    fn clear_undo(&mut self) {
+        self.inner.faults().clear_undo();
+    }
+
+    fn clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+        Box::new(&self.inner.workload)
+    }
+
+    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+        // While the cluster is watched, the known controller is recent.
+        let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+        if watching.is_none() {
+            self.inner.refresh_scope(&ReportScope::BROKERS);
+        }
+        let controller = self.inner.host.watch().observer.controller();
+        let servers = self.inner.internal_servers_from(controller);
+        let remote = TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())?;
+        Ok(Box::new(remote))
+    }
+}

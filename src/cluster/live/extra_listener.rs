@@ -1,0 +1,199 @@
+//! A further listener of every broker: its address, its advertised address, and its security.
+//!
+//! Invariants: a broker keeps this port when it restarts. Clients get the addresses of the listener that they are
+//! connected to.
+//!
+//! Not here: connections (`conn.rs`), and the changed responses (`advertised.rs`).
+
+use crate::live::acceptor;
+use crate::live::supervisor::StartError;
+use crate::live::tls::TlsSession;
+use crate::options::{AdvertisedListener, ClusterOptions, ListenerOptions};
+use crate::security::authority::CertAuthority;
+use crate::security::cert_resolver::CertResolver;
+use kafkarium_engine::access::{ConnectionInfo, ListenerAuth};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// An additional listener of all brokers, with its advertised host, its ports and its security.
+#[derive(Debug)]
+pub struct ExtraListener {
+    /// The advertised host of the brokers.
+    pub host: String,
+    /// Broker 1's port, the others follow; 0: each has a free one.
+    first_port: u16,
+    /// How its connections are announced to the broker; `None`: like those of the plain listener.
+    security: Option<ListenerSecurity>,
+    ports: Mutex<BTreeMap<BrokerId, BrokerPort>>,
+}
+
+/// The security of a listener.
+#[derive(Debug)]
+struct ListenerSecurity {
+    listener_name: String,
+    login: ListenerAuth,
+    /// The CA of the brokers' certificates; `None`: it speaks plain text.
+    tls: Option<Arc<CertAuthority>>,
+    options: ListenerOptions,
+    /// The host names of the brokers.
+    names: Vec<String>,
+    /// The address to listen on; `None`: that of the plain listener.
+    listen: Option<IpAddr>,
+}
+
+/// A broker's port of the listener.
+#[derive(Debug, Default)]
+struct BrokerPort {
+    /// A free port that it was given, kept while it is down.
+    reserved: Option<acceptor::ReservedPort>,
+    port: u16,
+    cert_resolver: Option<Arc<CertResolver>>,
+}
+
+/// One broker's end of a listener: the listener, and the broker's certificate there.
+#[derive(Debug, Clone)]
+pub struct ListenerEndpoint {
+    /// The listener.
+    pub listener: Arc<ExtraListener>,
+    cert_resolver: Option<Arc<CertResolver>>,
+}
+
+/// Every name and address that a client may use for a broker.
+fn host_names(options: &ClusterOptions) -> Vec<String> {
+    let here = ["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
+    let configured = [Some(options.secured_listen.unwrap_or(options.listen).to_string()), options.advertise.clone()];
+    let second = options.advertised_listener.as_ref().map(|name| name.host.clone());
+    let configured = configured
+        .into_iter()
+        .flatten()
+        .chain(second)
+        .chain(options.listeners.iter().filter_map(|one| one.host.clone()));
+    let mut names = here.to_vec();
+    for name in configured
+        .filter(|name| name.parse::<IpAddr>().is_ok_and(|address| !address.is_unspecified()) || is_host_name(name))
+    {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}
+
+fn is_host_name(host: &str) -> bool {
+    host.is_ascii() && host.parse::<IpAddr>().is_err()
+}
+
+impl ExtraListener {
+    /// Second ports, whose clients know the cluster by another name.
+    pub fn from_advertised(name: &AdvertisedListener) -> ExtraListener {
+        ExtraListener { host: name.host.clone(), first_port: name.first_port, security: None, ports: Mutex::default() }
+    }
+
+    /// All listeners of the options. `authority` signs the certificates where TLS is spoken.
+    pub fn from_options(options: &ClusterOptions, authority: Option<&Arc<CertAuthority>>) -> Vec<Arc<ExtraListener>> {
+        let second = options.advertised_listener.as_ref().map(ExtraListener::from_advertised);
+        let further = options.listeners.iter().map(|listener| ExtraListener {
+            host: listener.host.clone().unwrap_or_else(|| options.advertised_host()),
+            first_port: listener.first_port,
+            security: Some(ListenerSecurity {
+                listener_name: listener.name.clone(),
+                login: if listener.protocol.has_login() {
+                    ListenerAuth::Sasl { mechanisms: listener.mechanisms.clone() }
+                } else {
+                    ListenerAuth::None
+                },
+                tls: authority.filter(|_| listener.protocol.is_encrypted()).cloned(),
+                options: listener.clone(),
+                names: host_names(options),
+                listen: options.secured_listen.filter(|_| listener.is_secured()),
+            }),
+            ports: Mutex::default(),
+        });
+        second.into_iter().chain(further).map(Arc::new).collect()
+    }
+
+    fn ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerPort>> {
+        self.ports.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Its options; `None`: it is a second port of the plain listener.
+    pub fn options(&self) -> Option<&ListenerOptions> {
+        self.security.as_ref().map(|security| &security.options)
+    }
+
+    /// Whether it has TLS or a login.
+    pub fn is_secured(&self) -> bool {
+        self.options().is_some_and(ListenerOptions::is_secured)
+    }
+
+    /// A broker's port; 0 if it has none.
+    pub fn port_of(&self, broker: BrokerId) -> u16 {
+        if self.first_port > 0 {
+            return AdvertisedListener { host: String::new(), first_port: self.first_port }.port_of(broker);
+        }
+        self.ports().get(&broker).map_or(0, |entry| entry.port)
+    }
+
+    /// Binds a broker's port. `listen` is the address of the plain listener.
+    ///
+    /// # Errors
+    /// If it is in use, or cannot be bound for another reason.
+    pub fn bind(&self, listen: IpAddr, broker: BrokerId) -> Result<TcpListener, StartError> {
+        let listen = self.security.as_ref().and_then(|security| security.listen).unwrap_or(listen);
+        let mut address = SocketAddr::new(listen, self.port_of(broker));
+        if address.port() == 0
+            && let Some(reserved) = acceptor::reserve_port(address)
+        {
+            address = reserved.address;
+            self.ports().entry(broker).or_default().reserved = Some(reserved);
+        }
+        let refused = |error| StartError::Listen { address, error };
+        let bound = acceptor::bind(address).map_err(refused)?;
+        self.ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
+        Ok(bound)
+    }
+
+    /// The [`ListenerEndpoint`] of connections to a broker's port.
+    pub fn endpoint(self: &Arc<Self>, broker: BrokerId) -> ListenerEndpoint {
+        ListenerEndpoint { listener: Arc::clone(self), cert_resolver: self.cert_resolver(broker) }
+    }
+
+    /// The host names in its certificates; `None`: it speaks plain text.
+    pub fn certificate_names(&self) -> Option<&[String]> {
+        let ListenerSecurity { tls: Some(_), names, .. } = self.security.as_ref()? else { return None };
+        Some(names)
+    }
+
+    /// A broker's certificate there; `None`: it speaks plain text.
+    pub fn cert_resolver(&self, broker: BrokerId) -> Option<Arc<CertResolver>> {
+        let ListenerSecurity { tls: Some(authority), options, names, .. } = self.security.as_ref()? else {
+            return None;
+        };
+        let mut ports = self.ports();
+        let resolver = ports.entry(broker).or_default().cert_resolver.get_or_insert_with(|| {
+            let name = format!("broker {broker}");
+            Arc::new(CertResolver::new(Arc::clone(authority), name, names.clone(), options.client_auth))
+        });
+        Some(Arc::clone(resolver))
+    }
+}
+
+impl ListenerEndpoint {
+    /// The session of a new connection; `None`: it speaks plain text.
+    pub fn tls_session(&self) -> Option<TlsSession> {
+        self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.config()))
+    }
+
+    /// Whether clients have to log in with SASL.
+    pub fn has_login(&self) -> bool {
+        self.listener.options().is_some_and(|listener| listener.protocol.has_login())
+    }
+
+    /// The announcement of a client to the broker; `None`: there is none.
+    pub fn connection_info(&self, host: IpAddr, certificate: Option<String>) -> Option<Arc<ConnectionInfo>> {
+        let ListenerSecurity { listener_name, login, .. } = self.listener.security.as_ref()?;
+        Some(Arc::new(ConnectionInfo { listener: listener_name.clone(), host, auth: login.clone(), certificate }))
+    }
+}

@@ -1,0 +1,201 @@
+//! [`LiveCluster`]: the handle of a live cluster for the command line, the control socket, the console and tests.
+//!
+//! Invariants: clones are cheap. The cluster stops cleanly when the last handle is dropped, or earlier with
+//! [`LiveCluster::shut_down`].
+//!
+//! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
+
+use crate::data_dir::DataDir;
+use crate::live::history::{ClusterEvent, ClusterEventKind, ExitReason, HostEvent};
+use crate::live::jwks;
+use crate::live::status::BrokerPhase;
+use crate::live::supervisor::{StartError, Supervisor};
+use crate::options::ClusterOptions;
+use kafkarium_admin::net::config::RegistryConfig;
+use kafkarium_command::Command;
+use kafkarium_engine::observe::{EventKind, SnapshotScope};
+use kafkarium_observer::command_history::HistoryEntry;
+use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_schemas::registry::SchemaRegistry;
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Why a cluster is not ready.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{reason}")]
+pub struct NotReadyError {
+    /// Which broker has which problem.
+    pub reason: String,
+    /// Every broker that has not ended serves: waiting longer changes nothing.
+    pub is_final: bool,
+    /// Whether any broker serves.
+    pub any_serving: bool,
+}
+
+/// A handle to a running cluster whose brokers are threads of this process with real ports.
+#[derive(Clone)]
+pub struct LiveCluster {
+    pub(super) inner: Arc<Supervisor>,
+}
+
+impl NotReadyError {
+    /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be given a new disk.
+    pub fn is_partial(&self) -> bool {
+        self.is_final && self.any_serving
+    }
+}
+
+/// Whether a fact shows that a start makes progress.
+fn is_progress(kind: &EventKind) -> bool {
+    matches!(
+        kind,
+        EventKind::Started { .. }
+            | EventKind::Registered { .. }
+            | EventKind::BrokerUnfenced { .. }
+            | EventKind::SnapshotLoaded { .. }
+            | EventKind::LeaderElected { .. }
+            | EventKind::IsrChanged { .. }
+            | EventKind::BecameLeader { .. }
+            | EventKind::BecameFollower { .. }
+    )
+}
+
+impl LiveCluster {
+    /// Starts a cluster in a data folder; returns once its brokers have been started.
+    ///
+    /// # Errors
+    /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
+    pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, StartError> {
+        let inner = Supervisor::start(options, data)?;
+        jwks::start_refresh(&inner.host, &inner.config)?;
+        if let Some(text) = inner.options.open_plaintext_warning() {
+            inner.host.emit(HostEvent::Warning { text });
+        }
+        Ok(LiveCluster { inner })
+    }
+
+    /// `HOST:PORT,…` as a client wants it.
+    pub fn bootstrap_servers(&self) -> String {
+        self.inner.bootstrap_servers()
+    }
+
+    /// Its schemas: those of its topic `_schemas`, which is created if it is missing.
+    ///
+    /// # Errors
+    /// If the operating system gives no thread.
+    pub fn open_schema_registry(&self) -> io::Result<Arc<SchemaRegistry>> {
+        let replicas = i16::try_from(self.inner.slots().len().min(3)).expect("a small number");
+        SchemaRegistry::open(&self.inner.internal_servers(), replicas).map(Arc::new)
+    }
+
+    /// Decodes records with the schemas of a registry from now on: its own one, at this address.
+    ///
+    /// # Errors
+    /// If it does not answer.
+    pub fn use_schema_registry(&self, registry: RegistryConfig) -> Result<(), String> {
+        self.inner.workload.set_schema_registry(registry)
+    }
+
+    /// The cluster's data folder.
+    pub fn data_dir(&self) -> &DataDir {
+        self.inner.data_dir()
+    }
+
+    /// Waits until every broker is unfenced: a produce with acks=all would succeed.
+    ///
+    /// # Errors
+    /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
+    pub fn wait_ready(&self, limit: Duration) -> Result<(), NotReadyError> {
+        let find_unready = || {
+            let slots = self.inner.slots();
+            let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
+            unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
+        };
+        let has_ended = |(_, phase, _): &(BrokerId, BrokerPhase, bool)| matches!(phase, BrokerPhase::Ended(_));
+        self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
+        let unready = find_unready();
+        let is_final = unready.iter().all(has_ended);
+        let any_serving = unready.len() < self.inner.slots().len();
+        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerPhase, bool)| match phase {
+            BrokerPhase::Ended(ExitReason::Crashed { message }) => format!("broker {id} crashed: {message}"),
+            BrokerPhase::Ended(_) => format!("broker {id} is down"),
+            BrokerPhase::Starting => format!("broker {id} still recovers its log"),
+            BrokerPhase::Running if *is_suspended => format!("broker {id} is suspended"),
+            BrokerPhase::Running => format!("broker {id} runs and is still fenced"),
+        };
+        let reasons: Vec<String> = unready.iter().map(describe).collect();
+        if reasons.is_empty() {
+            Ok(())
+        } else {
+            Err(NotReadyError { reason: reasons.join("; "), is_final, any_serving })
+        }
+    }
+
+    /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed since the event
+    /// `last_seen`, which is updated. New controllers are no progress: elections could continue for ever.
+    pub fn is_progressing(&self, last_seen: &mut u64) -> bool {
+        let (events, _) = self.events_after(*last_seen);
+        *last_seen = events.last().map_or(*last_seen, |event| event.number);
+        let recovers = self.inner.slots().values().any(|slot| slot.status.phase() == BrokerPhase::Starting);
+        recovers
+            || events.iter().any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_progress(kind)))
+    }
+
+    /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
+    /// ended.
+    pub fn wait_serving(&self, id: BrokerId, limit: Duration) -> bool {
+        let is_serving = || self.inner.slots().get(&id).is_some_and(|slot| slot.status.is_serving());
+        let has_ended =
+            || self.inner.slots().get(&id).is_none_or(|slot| matches!(slot.status.phase(), BrokerPhase::Ended(_)));
+        self.inner.wait_until(limit, || is_serving() || has_ended());
+        is_serving()
+    }
+
+    /// Facts after a number (0: all that are kept), oldest first, and whether some in between are no longer kept.
+    pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
+        self.inner.host.history.events_after(number)
+    }
+
+    /// Waits for up to `limit` until something has changed since `last_seen` was returned. Returns the value for the
+    /// next call.
+    pub fn wait_for_change(&self, last_seen: u64, limit: Duration) -> u64 {
+        self.inner.host.history.wait_for_change(last_seen, limit)
+    }
+
+    /// Starts the demo workload: a stream of orders with keys, and a group of two readers. False if it runs already. A demo that is recorded from then on
+    /// begins with it, and `undo` does not end it.
+    pub fn start_demo_load(&self) -> bool {
+        let is_new = self.inner.workload.start_demo();
+        if is_new {
+            let started_at = Duration::from_millis(self.now_ms());
+            self.inner.faults().record_command(HistoryEntry {
+                started_at,
+                ended_at: started_at,
+                command: Command::Demo,
+            });
+        }
+        is_new
+    }
+
+    /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
+    pub fn topic_names(&self) -> BTreeMap<TopicId, String> {
+        let ids: Vec<BrokerId> = self.inner.slots().keys().copied().collect();
+        let none = SnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
+        let snapshots = self.inner.snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
+        let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
+        topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
+    }
+
+    /// Milliseconds of cluster time since the start.
+    pub fn now_ms(&self) -> u64 {
+        self.inner.host.clock.now().as_millis()
+    }
+
+    /// Stops every broker, flushed and marked as clean. Blocks until it is done, well below a second. Does nothing the
+    /// second time.
+    pub fn shut_down(&self) {
+        self.inner.shut_down();
+    }
+}

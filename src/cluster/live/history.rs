@@ -1,0 +1,205 @@
+//! The events of all brokers and of the host in one order, each with its cause.
+//!
+//! Invariants: at most [`EVENTS_MAX`] events are kept. The oldest are dropped first, and counted. The id of an event does not
+//! change. Progress (appends, high watermarks) is in snapshots, not here.
+//!
+//! Not here: the format of events.
+
+use kafkarium_engine::observe::{Event, EventKind};
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::EventId;
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// How many facts are kept.
+pub const EVENTS_MAX: usize = 20_000;
+
+/// How a broker ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExitReason {
+    /// Cleanly.
+    Stopped,
+    /// As `kill -9`.
+    Killed,
+    /// By the loss of power.
+    PowerLost,
+    /// On its own.
+    Crashed {
+        /// The failed assertion, or what the disk said.
+        message: String,
+    },
+}
+
+/// What a fault or intervention acts on, for its glyph and lane.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names say it")]
+pub enum FaultCategory {
+    LinkCut,
+    LinkSlow,
+    LinkLossy,
+    DiskSlow,
+    DiskFault,
+    Clock,
+    Access,
+}
+
+/// What the host itself did or saw.
+#[derive(Debug, Clone, PartialEq)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub enum HostEvent {
+    /// A broker's process starts.
+    BrokerStarting { broker: BrokerId },
+    /// A broker takes part.
+    BrokerRunning { broker: BrokerId },
+    /// A broker begins its controlled shutdown.
+    BrokerStopping { broker: BrokerId },
+    /// A broker's process has ended.
+    BrokerEnded { broker: BrokerId, how: ExitReason },
+    /// A broker is frozen.
+    Suspended { broker: BrokerId },
+    /// A suspended broker continues.
+    Resumed { broker: BrokerId },
+    /// A broker's disk was replaced by an empty one.
+    Wiped { broker: BrokerId },
+    /// A fault begins. `text` is its command; a link's fault has the brokers at both ends.
+    FaultBegan { sort: FaultCategory, text: String, brokers: Vec<BrokerId> },
+    /// A fault has ended.
+    FaultEnded { text: String, broker: Option<BrokerId> },
+    /// The machine was stalled; the brokers' time was paused meanwhile.
+    MachineStalled { by: Duration },
+    /// Time is paused or resumed.
+    Paused { is_paused: bool },
+    /// Time has another speed.
+    Speed { permille: u32 },
+    /// A client was disconnected: its request is invalid, or the requested version cannot express the response.
+    ClientRefused { peer: SocketAddr, reason: String },
+    /// Something that the operator should know. `serve` also prints it to standard error.
+    Warning { text: String },
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum ClusterEventKind {
+    /// An event of a broker.
+    Broker(EventKind),
+    /// An event of the host.
+    Host(HostEvent),
+}
+
+/// Something that has happened.
+#[derive(Debug, Clone, PartialEq)]
+pub struct ClusterEvent {
+    /// Its place in the order, from 1.
+    pub number: u64,
+    /// Its id; the host's own have [`EventId::HOST`] as their broker.
+    pub id: EventId,
+    /// What caused it, if known.
+    pub cause: Option<EventId>,
+    /// When, in cluster time.
+    pub at: Instant,
+    pub kind: ClusterEventKind,
+}
+
+#[derive(Debug, Default)]
+struct EventBuffer {
+    events: VecDeque<ClusterEvent>,
+    last_number: u64,
+    /// Rises with every fact and every change that a caller may wait for.
+    version: u64,
+}
+
+/// The recent events of all brokers and of the host, in one order.
+#[derive(Debug, Default)]
+pub struct EventHistory {
+    buffer: Mutex<EventBuffer>,
+    changed: Condvar,
+}
+
+impl EventHistory {
+    fn lock(&self) -> MutexGuard<'_, EventBuffer> {
+        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds an event of a broker, unless it is progress. Returns whether it is a fact: then [`EventHistory::notify_waiters`] has to follow, once for many.
+    #[must_use]
+    pub fn add_event(&self, event: Event) -> bool {
+        let is_fact = event.kind.is_state_change();
+        if is_fact {
+            self.add(event.id, event.cause, event.at, ClusterEventKind::Broker(event.kind));
+        }
+        is_fact
+    }
+
+    /// Wakes callers that wait for changes.
+    pub fn notify_waiters(&self) {
+        self.changed.notify_all();
+    }
+
+    /// Adds an event of the host, with an id that the observer gave.
+    pub fn add_host_event(&self, id: EventId, at: Instant, cause: Option<EventId>, event: HostEvent) {
+        self.add(id, cause, at, ClusterEventKind::Host(event));
+        self.notify_waiters();
+    }
+
+    fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventKind) {
+        let mut buffer = self.lock();
+        buffer.last_number += 1;
+        let number = buffer.last_number;
+        buffer.events.push_back(ClusterEvent { number, id, cause, at, kind });
+        if buffer.events.len() > EVENTS_MAX {
+            buffer.events.pop_front();
+        }
+        buffer.version += 1;
+    }
+
+    /// Reports a change that is no fact, but that a caller may wait for.
+    pub fn mark_changed(&self) {
+        self.lock().version += 1;
+        self.notify_waiters();
+    }
+
+    /// The number of changes, to be compared.
+    pub fn version(&self) -> u64 {
+        self.lock().version
+    }
+
+    /// Waits until something has changed since `seen`, or for `limit`. Returns the new number.
+    pub fn wait_for_change(&self, seen: u64, limit: Duration) -> u64 {
+        let buffer = self.lock();
+        let waited = self.changed.wait_timeout_while(buffer, limit, |buffer| buffer.version == seen);
+        waited.unwrap_or_else(PoisonError::into_inner).0.version
+    }
+
+    /// Facts after a number, oldest first, and whether some in between are no longer kept.
+    pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
+        let buffer = self.lock();
+        let first = buffer.events.front().map_or(number + 1, |event| event.number);
+        let from = usize::try_from((number + 1).saturating_sub(first)).unwrap_or(usize::MAX);
+        (buffer.events.iter().skip(from).cloned().collect(), first > number + 1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dropped_events_are_reported_as_a_gap() {
+        let history = EventHistory::default();
+        for seq in 1..=3 {
+            let id = EventId { broker: EventId::HOST, seq };
+            history.add_host_event(id, Instant::ZERO, None, HostEvent::Paused { is_paused: true });
+        }
+        let (events, has_gap) = history.events_after(1);
+        assert_eq!((events.iter().map(|event| event.number).collect::<Vec<_>>(), has_gap), (vec![2, 3], false));
+        for seq in 4..=3 + EVENTS_MAX as u64 {
+            let id = EventId { broker: EventId::HOST, seq };
+            history.add_host_event(id, Instant::ZERO, None, HostEvent::Paused { is_paused: false });
+        }
+        let (events, has_gap) = history.events_after(1);
+        assert!(has_gap && events.len() == EVENTS_MAX);
+        assert_eq!(history.events_after(events[EVENTS_MAX - 1].number), (Vec::new(), false));
+    }
+}

@@ -1,0 +1,318 @@
+//! The shared state of all brokers of a live cluster: the clock, the links, the history, and counters.
+//!
+//! Invariants: a message reaches the mailbox of a running broker, or is lost. The sender is notified if the receiver's
+//! process has ended, as with TCP. Without faults a message costs one lock, of the receiver's mailbox.
+//!
+//! Not here: starting and ending brokers (`supervisor.rs`).
+
+use crate::live::ack_audit::AckAudit;
+use crate::live::clock::LiveClock;
+use crate::live::fd_limit::{self, ConnectionLimit};
+use crate::live::history::{EventHistory, HostEvent};
+use crate::live::jwks::Jwks;
+use crate::live::mailbox::{Mailbox, MailboxItem};
+use crate::live::observer_feed::LiveObserver;
+use crate::live::wire_capture::{WireRecorder, peer_key};
+use kafkarium_command::link_faults::{Delivery, DropRule, Link, LinkFaults, Links};
+use kafkarium_engine::io::RequestToken;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::messages::MessageKey;
+use kafkarium_observer::observation::Observer;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{EventId, PeerMessage};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
+
+/// The state that all brokers of a live cluster share: the clock, the links, the event history and counters.
+pub struct BrokerHost {
+    /// Time.
+    pub clock: LiveClock,
+    /// What has happened.
+    pub history: EventHistory,
+    watch: Mutex<LiveObserver>,
+    links: Mutex<(Links, Prng)>,
+    /// Whether a link may have a fault: only then are links checked.
+    has_faults: AtomicBool,
+    peers: RwLock<Peers>,
+    next_id: AtomicU64,
+    /// How many connections may be open.
+    pub connection_limit: ConnectionLimit,
+    /// The keys of the identity provider.
+    pub jwks: Jwks,
+    /// Records messages while they are in view.
+    pub wire: WireRecorder,
+    /// What was acknowledged to producers, while receipts are on.
+    pub ack_audit: AckAudit,
+}
+
+/// The brokers that can be reached.
+#[derive(Default)]
+struct Peers {
+    running: BTreeMap<BrokerId, Arc<Mailbox>>,
+    /// Their machines are off: no operating system there refuses a connection.
+    without_power: BTreeSet<BrokerId>,
+}
+
+impl BrokerHost {
+    /// A host without brokers.
+    pub fn new(rng: Prng, observer: Observer) -> BrokerHost {
+        BrokerHost {
+            clock: LiveClock::default(),
+            history: EventHistory::default(),
+            watch: Mutex::new(LiveObserver::new(observer)),
+            links: Mutex::new((Links::default(), rng)),
+            has_faults: AtomicBool::new(false),
+            peers: RwLock::default(),
+            next_id: AtomicU64::new(1),
+            connection_limit: ConnectionLimit::new(fd_limit::connection_limit()),
+            jwks: Jwks::default(),
+            wire: WireRecorder::default(),
+            ack_audit: AckAudit::default(),
+        }
+    }
+
+    /// A number that is given once.
+    pub fn next_unique_id(&self) -> u64 {
+        self.next_id.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// A token that is given once; those of one connection rise.
+    pub fn next_token(&self) -> RequestToken {
+        RequestToken(self.next_unique_id())
+    }
+
+    /// Reports an event of the host. Returns its id, to be the cause of others.
+    pub fn emit(&self, event: HostEvent) -> EventId {
+        self.emit_with_cause(event, None)
+    }
+
+    /// Reports an event of the host, with its cause.
+    pub fn emit_with_cause(&self, event: HostEvent, cause: Option<EventId>) -> EventId {
+        let mut watch = self.watch();
+        watch.catch_up(&self.clock, &self.history, None);
+        let id = watch.on_host_event(&event, cause);
+        self.history.add_host_event(id, self.clock.now(), cause, event);
+        id
+    }
+
+    /// The observer and its state, to read or to update.
+    pub fn watch(&self) -> MutexGuard<'_, LiveObserver> {
+        self.watch.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a broker that starts.
+    pub fn add_broker(&self, broker: BrokerId, mailbox: Arc<Mailbox>) {
+        let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
+        peers.without_power.remove(&broker);
+        peers.running.insert(broker, mailbox);
+    }
+
+    /// Removes a broker that has ended. With a reset the others notice at once, and its messages under way are lost.
+    pub fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<EventId>) {
+        let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
+        if peers.running.remove(&broker).is_none() {
+            return;
+        }
+        if !with_reset {
+            peers.without_power.insert(broker);
+        }
+        let others: Vec<Arc<Mailbox>> = peers.running.values().cloned().collect();
+        drop(peers);
+        self.links().0.reset(broker);
+        for other in others {
+            other.drop_delayed_from(broker);
+            if with_reset {
+                other.push(MailboxItem::LinkDown { peer: broker, cause });
+            }
+        }
+    }
+
+    fn mailbox(&self, broker: BrokerId) -> Option<Arc<Mailbox>> {
+        self.peers().running.get(&broker).cloned()
+    }
+
+    fn peers(&self) -> RwLockReadGuard<'_, Peers> {
+        self.peers.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn links(&self) -> MutexGuard<'_, (Links, Prng)> {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A broker sends a message to another.
+    pub fn send(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
+        let key = self.wire.is_enabled().then(|| {
+            self.wire.peer_sent(self.clock.now(), from, to, &message);
+            peer_key(from, to, &message)
+        });
+        let Some(mailbox) = self.mailbox(to) else {
+            self.record_loss(key, from, "no listener");
+            return self.refuse_connection(from, to);
+        };
+        if !self.has_faults.load(Ordering::Acquire) {
+            return mailbox.push_peer(from, message, &self.clock);
+        }
+        let now = self.clock.now();
+        let mut guard = self.links();
+        let (links, rng) = &mut *guard;
+        if links.are_healthy(now) {
+            self.has_faults.store(false, Ordering::Release);
+        }
+        // Under the lock, so that two messages of a link keep their order.
+        match links.send((from, to), message, now, rng) {
+            Delivery::Now(message) => mailbox.push_peer(from, message, &self.clock),
+            Delivery::At(at, message) | Delivery::Overtaken(at, message) => {
+                mailbox.push_at(at, MailboxItem::Peer { from, message })
+            }
+            Delivery::Held => key.into_iter().for_each(|key| self.wire.peer_held(now, from, key)),
+            Delivery::Lost => self.record_loss(key, from, "lost on the link"),
+        }
+    }
+
+    /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
+    fn refuse_connection(&self, from: BrokerId, to: BrokerId) {
+        let is_stopped = |link| self.links().0.faults(link).is_stopped();
+        let has_faults = self.has_faults.load(Ordering::Acquire);
+        if has_faults && (is_stopped((from, to)) || is_stopped((to, from))) {
+            return;
+        }
+        let peers = self.peers();
+        if !peers.without_power.contains(&to)
+            && let Some(sender) = peers.running.get(&from)
+        {
+            sender.push(MailboxItem::LinkDown { peer: to, cause: None });
+        }
+    }
+
+    fn record_loss(&self, key: Option<MessageKey>, from: BrokerId, reason: &'static str) {
+        if let Some(key) = key {
+            self.wire.peer_lost(self.clock.now(), from, key, reason);
+        }
+    }
+
+    /// The running brokers.
+    pub fn running_brokers(&self) -> BTreeSet<BrokerId> {
+        self.peers().running.keys().copied().collect()
+    }
+
+    /// Changes a link's faults; what it held arrives if it holds no longer.
+    pub fn change_link(&self, link: Link, change: impl FnOnce(&mut LinkFaults)) {
+        let mut guard = self.links();
+        let released = guard.0.update_faults(link, change);
+        self.has_faults.store(true, Ordering::Release);
+        if guard.0.faults(link).is_cut
+            && let Some(mailbox) = self.mailbox(link.1)
+        {
+            mailbox.drop_delayed_from(link.0);
+        }
+        if let Some(mailbox) = self.mailbox(link.1) {
+            for message in released {
+                mailbox.push_peer(link.0, message, &self.clock);
+            }
+        }
+    }
+
+    /// Drops the next messages of a kind.
+    pub fn drop_next(&self, drops: DropRule) {
+        self.links().0.drop_next(drops);
+        self.has_faults.store(true, Ordering::Release);
+    }
+
+    /// Ends the effect of [`BrokerHost::drop_next`].
+    pub fn clear_drops(&self) {
+        self.links().0.clear_drops();
+    }
+
+    /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the
+    /// response.
+    pub fn should_drop_client_message(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
+        self.has_faults.load(Ordering::Acquire) && self.links().0.consume_drop(by, is_response, api)
+    }
+
+    /// When a frame of this size between a broker and a client arrives if it is sent now.
+    pub fn client_arrival(&self, link: Link, bytes: usize) -> Instant {
+        let now = self.clock.now();
+        let mut guard = self.links();
+        let (links, rng) = &mut *guard;
+        links.arrival_time(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng)
+    }
+
+    /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
+    pub fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
+        let peers = self.peers();
+        let received = |(to, mailbox): (&BrokerId, &Arc<Mailbox>)| (*to, mailbox.received());
+        let received: Vec<_> = peers.running.iter().map(received).collect();
+        drop(peers);
+        received
+            .into_iter()
+            .flat_map(|(to, received)| received.into_iter().map(move |(from, passed)| ((from, to), passed)))
+            .collect()
+    }
+
+    pub fn with_links<R>(&self, inspect: impl FnOnce(&Links) -> R) -> R {
+        inspect(&self.links().0)
+    }
+
+    /// Lets every broker check the clock again, after time was paused, resumed or changed its speed.
+    pub fn wake_all(&self) {
+        for mailbox in self.peers().running.values() {
+            mailbox.wake_up();
+        }
+        self.history.mark_changed();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_engine::config::{ClusterConfig, Timing};
+    use kafkarium_observer::observation::ObserverConfig;
+    use kafkarium_observer::view::Capabilities;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerBody, PeerRequest};
+
+    impl BrokerHost {
+        /// Without brokers and faults.
+        pub(in crate::live) fn for_tests() -> BrokerHost {
+            let setup = ObserverConfig {
+                name: "local".to_owned(),
+                bootstrap_servers: String::new(),
+                can: Capabilities::default(),
+                quit_loses: None,
+                utc_offset_s: 0,
+                cluster: ClusterConfig::preset(Timing::Lab, "a cluster", 1),
+                brokers: Vec::new(),
+            };
+            BrokerHost::new(Prng::new(1), Observer::new(setup))
+        }
+    }
+
+    #[test]
+    fn a_dead_broker_causes_link_down_unless_its_machine_is_off_or_cut_off() {
+        let (one, two) = (BrokerId(1), BrokerId(2));
+        let host = BrokerHost::for_tests();
+        let (sender, receiver) = (Arc::new(Mailbox::default()), Arc::new(Mailbox::default()));
+        host.add_broker(one, Arc::clone(&sender));
+        let gets_link_down = || {
+            let body = BeginQuorumEpochRequest { epoch: 1, leader: one };
+            let body = PeerBody::Request(PeerRequest::BeginQuorumEpoch(body));
+            host.send(one, two, PeerMessage { correlation_id: 1, cause: None, body });
+            let mut items = Vec::new();
+            sender.receive(&mut items, Some(Instant::ZERO), &host.clock);
+            matches!(items[..], [MailboxItem::LinkDown { peer: BrokerId(2), .. }])
+        };
+        assert!(gets_link_down(), "it was never started");
+        host.change_link((two, one), |faults| faults.is_cut = true);
+        assert!(!gets_link_down(), "the refusal is lost");
+        host.change_link((two, one), |faults| faults.is_cut = false);
+        host.add_broker(two, receiver);
+        assert!(!gets_link_down(), "it lives");
+        host.remove_broker(two, false, None);
+        assert!(!gets_link_down(), "its machine has no power");
+        host.add_broker(two, Arc::default());
+        host.remove_broker(two, true, None);
+        sender.receive(&mut Vec::new(), Some(Instant::ZERO), &host.clock);
+        assert!(gets_link_down(), "killed");
+    }
+}

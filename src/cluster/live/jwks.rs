@@ -1,0 +1,95 @@
+//! Fetches the keys of the identity provider again: every `sasl.oauthbearer.jwks.endpoint.refresh.ms`, and when a token
+//! fits none of the keys (Kafka's `RefreshingHttpsJwks`). That token is refused, and the client's next attempt succeeds.
+//!
+//! Invariants: no broker waits for the provider. Clients cause at most one fetch in [`MIN_INTERVAL`]. If a fetch fails,
+//! the previous keys stay.
+//!
+//! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
+
+use crate::live::history::HostEvent;
+use crate::live::host::BrokerHost;
+use crate::live::supervisor::StartError;
+use crate::security::jwks;
+use kafkarium_engine::access::failure::LoginError;
+use kafkarium_engine::access::jwt::JwtValidator;
+use kafkarium_engine::config::ClusterConfig;
+use std::io;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+/// The minimum time between two fetches, unless the refresh interval is shorter.
+const MIN_INTERVAL: Duration = Duration::from_secs(5);
+/// Kafka's default for `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
+const REFRESH_MS: u64 = 3_600_000;
+
+/// The latest keys, for all brokers of a cluster.
+#[derive(Default)]
+pub struct Jwks {
+    /// `None` until the first refresh: the brokers have the keys of the start.
+    latest: Mutex<Option<Arc<JwtValidator>>>,
+    /// Wakes the thread that fetches. The thread ends when this is dropped.
+    refresh: OnceLock<SyncSender<()>>,
+}
+
+impl Jwks {
+    /// The keys of the last refresh.
+    pub fn latest(&self) -> Option<Arc<JwtValidator>> {
+        self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Requests a fetch if a new key could explain a refused login. A provider may keep the key id, or use none.
+    pub fn on_login_error(&self, error: LoginError) {
+        if let (LoginError::UnknownKey | LoginError::WrongSignature, Some(refresh)) = (error, self.refresh.get()) {
+            // A full channel has a request already.
+            let _ = refresh.try_send(());
+        }
+    }
+}
+
+/// Fetches the keys for the start of a cluster; `None` if tokens are unsecured.
+///
+/// # Errors
+/// If they cannot be read, or none is supported.
+pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, StartError> {
+    let refused = |reason| StartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
+    let keys = jwks::load_keys(config).map_err(refused)?;
+    if keys.as_ref().is_some_and(JwtValidator::is_empty) {
+        return Err(refused("the JSON Web Key Set has no key of the types RSA, P-256, P-384 and Ed25519".to_owned()));
+    }
+    Ok(keys.map(Arc::new))
+}
+
+/// Starts the thread that refreshes the keys, if the cluster has any.
+///
+/// # Errors
+/// If the operating system gives no thread.
+pub fn start_refresh(host: &Arc<BrokerHost>, config: &ClusterConfig) -> io::Result<()> {
+    if config.clients.jwt_validator.is_none() {
+        return Ok(());
+    }
+    let refresh_ms = config.properties.get("sasl.oauthbearer.jwks.endpoint.refresh.ms").and_then(|ms| ms.parse().ok());
+    let interval = Duration::from_millis(refresh_ms.unwrap_or(REFRESH_MS));
+    let backoff = MIN_INTERVAL.min(interval);
+    let (refresh, requests) = sync_channel(1);
+    host.jwks.refresh.get_or_init(|| refresh);
+    let (host, config) = (Arc::downgrade(host), config.clone());
+    let run = move || {
+        while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
+            match (jwks::load_keys(&config), host.upgrade()) {
+                (Ok(keys), Some(host)) => {
+                    *host.jwks.latest.lock().unwrap_or_else(PoisonError::into_inner) = keys.map(Arc::new);
+                }
+                (Err(reason), Some(host)) => {
+                    // The URL may contain a password.
+                    let reason = reason.replace(&config.properties[jwks::JWKS_URL_KEY], jwks::JWKS_URL_KEY);
+                    let text = format!("the keys of the identity provider are not refreshed: {reason}");
+                    host.emit(HostEvent::Warning { text });
+                }
+                (_, None) => return,
+            }
+            std::thread::sleep(backoff);
+        }
+    };
+    std::thread::Builder::new().name("jwks".to_owned()).spawn(run).map(drop)
+}

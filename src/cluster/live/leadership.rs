@@ -1,0 +1,123 @@
+//! Restores the preferred leaders after the whole cluster was stopped: if the brokers stopped one after the other, the
+//! last one leads all partitions. Kafka waits for its next check of imbalance, every five minutes
+//! (`leader.imbalance.check.interval.seconds`).
+//!
+//! Not here: a single broker that restarts. Then the leaders stay, as in Kafka, until `elect preferred` or the next
+//! check.
+
+use crate::execute::Host;
+use crate::live::handle::LiveCluster;
+use crate::live::history::{ClusterEventKind, HostEvent};
+use crate::live::mailbox::ControlMessage;
+use kafkarium_command::values::PartitionArg;
+use kafkarium_command::{Command, ElectCommand};
+use kafkarium_engine::broker::Broker;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_storage::BrokerStore;
+use std::sync::mpsc::channel;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+/// A replica that is not in sync after this long is left to the user.
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often the metadata is checked.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The same while a caller waits for it.
+const FAST_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// If no partition gets a leader for this long, the others have no replica that could lead.
+const SETTLED_AFTER: Duration = Duration::from_millis(250);
+/// A broker that does not answer in this time is busy with something long.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The most partitions in one request: the controller decides it in one step, and also has to process heartbeats.
+const ELECTION_BATCH_SIZE: usize = 500;
+
+impl LiveCluster {
+    /// Waits until every partition has a leader, or no more of them get one. Where there are thousands that takes a moment longer than
+    /// [`LiveCluster::wait_ready`].
+    pub fn wait_for_leaders(&self) {
+        let leaderless = || self.query_metadata(count_leaderless).unwrap_or(0);
+        let (mut left, mut since) = (leaderless(), Instant::now());
+        while left > 0 && since.elapsed() < SETTLED_AFTER {
+            // Each new leader is a fact. Checking all partitions after each one would slow the brokers down.
+            std::thread::sleep(FAST_POLL_INTERVAL);
+            let now = leaderless();
+            if now < left {
+                (left, since) = (now, Instant::now());
+            }
+        }
+    }
+
+    /// Reads the metadata of a broker that serves. `None`: it does not answer. This costs far less than asking all brokers for snapshots.
+    fn query_metadata<T: Send + 'static>(&self, query: impl FnOnce(&MetadataImage) -> T + Send + 'static) -> Option<T> {
+        let (reply, response) = channel();
+        let respond = move |broker: &Broker, _: &BrokerStore| {
+            // The caller may have given up.
+            drop(reply.send(query(broker.image())));
+        };
+        let mailbox = {
+            let slots = self.inner.slots();
+            Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
+        };
+        mailbox
+            .send_control(ControlMessage::Inspect(Box::new(respond)))
+            .then(|| response.recv_timeout(RESPONSE_TIMEOUT).ok())?
+    }
+
+    /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
+    /// up once a broker has ended. Returns at once, and keeps no handle of the cluster.
+    pub fn restore_preferred_leaders(&self) {
+        let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + RESTORE_TIMEOUT);
+        let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
+        let waiting = move || {
+            while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })
+                && Instant::now() < until
+                && !cluster.has_lost_broker(&mut last_seen)
+                && !cluster.try_restore_leaders()
+            {
+                drop(cluster);
+                std::thread::sleep(POLL_INTERVAL);
+            }
+        };
+        // Without a thread, the controller's periodic check does it later.
+        let _ = std::thread::Builder::new().name("leadership".to_owned()).spawn(waiting);
+    }
+
+    /// Whether a broker has ended since the event `last_seen`, which is updated.
+    fn has_lost_broker(&self, last_seen: &mut u64) -> bool {
+        let (events, _) = self.events_after(*last_seen);
+        *last_seen = events.last().map_or(*last_seen, |event| event.number);
+        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::BrokerEnded { .. })))
+    }
+
+    /// Asks the controller to elect them. Returns whether it was asked.
+    fn elect_preferred(&self, partitions: &[PartitionArg]) -> bool {
+        let elect = |partitions: &[PartitionArg]| {
+            let command = Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
+            self.clone()
+                .transport()
+                .is_ok_and(|mut transport| kafkarium_admin::run(&command, &mut *transport).is_some())
+        };
+        partitions.chunks(ELECTION_BATCH_SIZE).all(elect)
+    }
+
+    fn try_restore_leaders(&self) -> bool {
+        let imbalanced =
+            self.query_metadata(|image| is_fully_in_sync(image).then(|| without_preferred_leader(image))).flatten();
+        imbalanced.is_some_and(|partitions| !self.inner.host.clock.is_paused() && self.elect_preferred(&partitions))
+    }
+}
+
+fn count_leaderless(image: &MetadataImage) -> usize {
+    image.partitions().filter(|(_, _, state)| state.leader.is_none()).count()
+}
+
+/// Whether every replica of every partition is in sync.
+fn is_fully_in_sync(image: &MetadataImage) -> bool {
+    image.partitions().all(|(_, _, state)| state.isr.len() == state.replicas.len())
+}
+
+/// The partitions without their preferred leader.
+fn without_preferred_leader(image: &MetadataImage) -> Vec<PartitionArg> {
+    let others = image.partitions().filter(|(_, _, state)| state.leader != state.replicas.first().copied());
+    others.map(|(id, topic, _)| PartitionArg { topic: topic.name.clone(), partition: id.partition }).collect()
+}

@@ -1,0 +1,112 @@
+//! The host's part of a login: the limits until it is complete, and the frames after SaslHandshake version 0.
+//!
+//! Invariant: a client that does not complete its TLS handshake and its login loses its connection after [`TIMEOUT`].
+//!
+//! Not here: credentials and mechanisms (`engine/access`).
+
+use bytes::Bytes;
+use kafka_protocol::messages::SaslAuthenticateRequest;
+use kafkarium_engine::access::random::RandomKey;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{DecodeError, EncodedFrame, Request, RequestHeader, Response, decode_request};
+use ring::rand::{SystemRandom, generate};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The time for the TLS handshake and the login together. Kafka's clients give up after the same time
+/// (`socket.connection.setup.timeout.ms`).
+pub const TIMEOUT: Duration = Duration::from_secs(10);
+/// How often a connection checks its progress during that time.
+const CHECKS: u32 = 20;
+
+/// A new key for the nonces and the ids of delegation tokens.
+pub fn random_key() -> RandomKey {
+    RandomKey(generate(&SystemRandom::new()).expect("the system has randomness").expose())
+}
+
+/// The SASL login of a connection.
+#[derive(Debug)]
+pub struct LoginState {
+    is_pending: AtomicBool,
+    /// The client has sent SaslHandshake version 0, so its SASL messages have no Kafka header.
+    is_raw: AtomicBool,
+}
+
+impl LoginState {
+    /// The state of a new connection; `is_required`: its listener has SASL.
+    pub fn new(is_required: bool) -> LoginState {
+        LoginState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
+    }
+
+    /// Whether the client still has to log in.
+    pub fn is_pending(&self) -> bool {
+        self.is_pending.load(Ordering::Acquire)
+    }
+
+    /// Notes that the broker has accepted the login. Call it before the last response is sent.
+    pub fn complete(&self) {
+        self.is_raw.store(false, Ordering::Release);
+        self.is_pending.store(false, Ordering::Release);
+    }
+
+    /// Whether the next frame is a SASL message without a header.
+    pub fn is_raw(&self) -> bool {
+        self.is_raw.load(Ordering::Acquire)
+    }
+
+    /// Decodes a frame. A raw SASL message becomes a SaslAuthenticate request.
+    ///
+    /// # Errors
+    /// If the frame is no request that is served.
+    pub fn decode(&self, frame: Bytes) -> Result<(RequestHeader, Request), DecodeError> {
+        if self.is_raw() {
+            let api = ApiKey::SaslAuthenticate;
+            let header = RequestHeader { api, version: 0, correlation_id: 0, client_id: None, client_host: None };
+            return Ok((header, Request::SaslAuthenticate(SaslAuthenticateRequest::default().with_auth_bytes(frame))));
+        }
+        decode_request(frame).inspect(|(header, _)| {
+            if header.api == ApiKey::SaslHandshake && header.version == 0 && self.is_pending() {
+                self.is_raw.store(true, Ordering::Release);
+            }
+        })
+    }
+}
+
+/// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
+pub fn raw_response(response: &Response) -> Option<EncodedFrame> {
+    let Response::SaslAuthenticate(response) = response else { return None };
+    let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
+    Some(EncodedFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })
+}
+
+/// Waits until a connection has used up `timeout`, and returns the step that it has not completed. It never returns once
+/// `pending_step` is `None`. Time does not count while the broker or its link `is_delayed`.
+pub async fn timed_out(
+    timeout: Duration,
+    pending_step: impl Fn() -> Option<&'static str>,
+    is_delayed: impl Fn() -> bool,
+) -> &'static str {
+    let mut checks = 0;
+    while let Some(step) = pending_step() {
+        if checks == CHECKS {
+            return step;
+        }
+        tokio::time::sleep(timeout / CHECKS).await;
+        checks += u32::from(!is_delayed());
+    }
+    std::future::pending().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    #[tokio::test]
+    async fn the_timeout_does_not_count_delays_of_the_broker() {
+        let checks = Cell::new(0);
+        let is_delayed = || checks.replace(checks.get() + 1) < 5;
+        assert_eq!(timed_out(Duration::ZERO, || Some("login"), is_delayed).await, "login");
+        assert_eq!(checks.get(), CHECKS + 5);
+    }
+}

@@ -1,0 +1,425 @@
+//! A broker's mailbox: a queue of all its inputs, which its thread empties in batches.
+//!
+//! Invariants: snapshots and stops use a channel of their own, which is checked between steps, also while the cluster
+//! is paused. Heartbeats and completed writes overtake other inputs, so a busy broker is not fenced, and does not fence
+//! others. Messages that a faulty link delays arrive in the order of their times. The thread is woken only if it
+//! sleeps. `conn.rs` limits the requests of clients, and the protocol limits the messages between brokers.
+//!
+//! Not here: the processing of inputs.
+
+use crate::live::clock::LiveClock;
+use crate::live::conn::Connection;
+use kafkarium_command::link_faults::estimated_size;
+use kafkarium_engine::access::ConnectionInfo;
+use kafkarium_engine::broker::Broker;
+use kafkarium_engine::io::RequestToken;
+use kafkarium_engine::observe::{BrokerSnapshot, SnapshotScope};
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::codec::{Request, RequestHeader};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_protocol::peer::{EventId, PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_storage::{BrokerStore, StoreEvent};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+
+/// An input of a broker.
+pub enum MailboxItem {
+    /// A client's request.
+    Request {
+        /// Where the answer goes.
+        connection: Arc<Connection>,
+        token: RequestToken,
+        header: RequestHeader,
+        request: Request,
+    },
+    /// A client has connected to a listener that announces its clients.
+    ConnectionOpened { connection: ConnectionId, arrival: Arc<ConnectionInfo> },
+    /// A client is gone.
+    ConnectionClosed(Arc<Connection>),
+    /// A message of another broker.
+    Peer { from: BrokerId, message: PeerMessage },
+    /// A peer's process has ended.
+    LinkDown {
+        peer: BrokerId,
+        /// The event that reported it.
+        cause: Option<EventId>,
+    },
+    /// A message of the store.
+    Store(StoreEvent),
+    /// Stop in an orderly way.
+    ControlledShutdown {
+        /// The event that asked for it.
+        cause: Option<EventId>,
+    },
+}
+
+/// Inputs that bypass the queue.
+pub enum ControlMessage {
+    /// Send the broker's state.
+    Snapshot {
+        scope: SnapshotScope,
+        /// The receiver, which may be gone.
+        reply: Sender<BrokerSnapshot>,
+    },
+    /// Run a function on the broker and its store. The broker waits until it returns.
+    Inspect(InspectFn),
+    /// End now.
+    Exit(ExitMode),
+}
+
+/// A function that runs on a broker's thread to read the broker and its store.
+pub type InspectFn = Box<dyn FnOnce(&Broker, &BrokerStore) + Send>;
+
+/// How the host ends a broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExitMode {
+    /// As `kill -9`.
+    Kill,
+    /// As the loss of its machine's power.
+    PowerLoss,
+    /// With everything flushed and marked as clean, but without asking the controller.
+    Close,
+}
+
+struct DelayedItem {
+    at: Instant,
+    /// Keeps the order of messages of one moment.
+    number: u64,
+    item: MailboxItem,
+}
+
+impl PartialEq for DelayedItem {
+    fn eq(&self, other: &DelayedItem) -> bool {
+        (self.at, self.number) == (other.at, other.number)
+    }
+}
+
+impl Eq for DelayedItem {}
+
+impl PartialOrd for DelayedItem {
+    fn partial_cmp(&self, other: &DelayedItem) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for DelayedItem {
+    fn cmp(&self, other: &DelayedItem) -> std::cmp::Ordering {
+        (self.at, self.number).cmp(&(other.at, other.number))
+    }
+}
+
+/// Whether an input is processed before others: messages of the quorum, heartbeats, and completed writes. Links may reorder messages, so no broker depends on
+/// their order.
+fn is_urgent(item: &MailboxItem) -> bool {
+    use PeerBody::{Request, Response};
+    use PeerRequest as Asked;
+    use PeerResponse as Told;
+    match item {
+        MailboxItem::Store(StoreEvent::Persisted { .. }) => true,
+        MailboxItem::Peer { message, .. } => matches!(
+            message.body,
+            Request(Asked::Vote(_) | Asked::BeginQuorumEpoch(_) | Asked::EndQuorumEpoch(_) | Asked::QuorumFetch(_))
+                | Request(Asked::FetchSnapshot(_) | Asked::BrokerHeartbeat(_))
+                | Response(Told::Vote(_) | Told::BeginQuorumEpoch(_) | Told::EndQuorumEpoch(_) | Told::QuorumFetch(_))
+                | Response(Told::FetchSnapshot(_) | Told::BrokerHeartbeat(_))
+        ),
+        _ => false,
+    }
+}
+
+#[derive(Default)]
+struct MailboxState {
+    items: Vec<MailboxItem>,
+    urgent: Vec<MailboxItem>,
+    delayed: BinaryHeap<Reverse<DelayedItem>>,
+    numbers: u64,
+    /// Messages and bytes that came from each peer.
+    received: BTreeMap<BrokerId, (u64, u64)>,
+    controls: Vec<ControlMessage>,
+    is_asleep: bool,
+    is_suspended: bool,
+    /// Its broker has ended: nothing is kept any more.
+    is_closed: bool,
+}
+
+impl MailboxState {
+    fn count_received(&mut self, from: BrokerId, message: &PeerMessage) {
+        let received = self.received.entry(from).or_default();
+        *received = (received.0 + 1, received.1 + estimated_size(message));
+    }
+
+    fn release_delayed(&mut self, now: Instant) {
+        while self.delayed.peek().is_some_and(|Reverse(delayed)| delayed.at <= now) {
+            if let Some(Reverse(delayed)) = self.delayed.pop() {
+                self.items.push(delayed.item);
+            }
+        }
+    }
+}
+
+/// A broker's mailbox.
+#[derive(Default)]
+pub struct Mailbox {
+    inner: Mutex<MailboxState>,
+    wake: Condvar,
+    has_control: AtomicBool,
+    has_urgent: AtomicBool,
+}
+
+impl Mailbox {
+    fn lock(&self) -> MutexGuard<'_, MailboxState> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn notify(&self, mut inner: MutexGuard<'_, MailboxState>) {
+        if std::mem::take(&mut inner.is_asleep) {
+            drop(inner);
+            self.wake.notify_one();
+        }
+    }
+
+    /// Adds an input.
+    pub fn push(&self, item: MailboxItem) {
+        let mut inner = self.lock();
+        if !inner.is_closed {
+            self.enqueue(&mut inner, item);
+            self.notify(inner);
+        }
+    }
+
+    fn enqueue(&self, inner: &mut MailboxState, item: MailboxItem) {
+        if is_urgent(&item) {
+            inner.urgent.push(item);
+            self.has_urgent.store(true, Ordering::Release);
+        } else {
+            inner.items.push(item);
+        }
+    }
+
+    /// Adds inputs, after delayed ones that are due.
+    pub fn push_all(&self, items: &mut Vec<MailboxItem>, clock: &LiveClock) {
+        let mut inner = self.lock();
+        if inner.is_closed {
+            items.clear();
+        } else if !items.is_empty() {
+            if !inner.delayed.is_empty() {
+                inner.release_delayed(clock.now());
+            }
+            inner.items.append(items);
+            self.notify(inner);
+        }
+    }
+
+    /// Adds a peer's message, after delayed inputs that are due.
+    pub fn push_peer(&self, from: BrokerId, message: PeerMessage, clock: &LiveClock) {
+        let mut inner = self.lock();
+        if inner.is_closed {
+            return;
+        }
+        if !inner.delayed.is_empty() {
+            inner.release_delayed(clock.now());
+        }
+        inner.count_received(from, &message);
+        self.enqueue(&mut inner, MailboxItem::Peer { from, message });
+        self.notify(inner);
+    }
+
+    /// Messages and bytes that came from each peer so far.
+    pub fn received(&self) -> BTreeMap<BrokerId, (u64, u64)> {
+        self.lock().received.clone()
+    }
+
+    /// Adds a message that arrives at a given time.
+    pub fn push_at(&self, at: Instant, item: MailboxItem) {
+        let mut inner = self.lock();
+        if !inner.is_closed {
+            inner.numbers += 1;
+            let number = inner.numbers;
+            if let MailboxItem::Peer { from, message } = &item {
+                inner.count_received(*from, message);
+            }
+            inner.delayed.push(Reverse(DelayedItem { at, number, item }));
+            self.notify(inner);
+        }
+    }
+
+    /// Sends a control to the thread at once. False if the thread has ended.
+    pub fn send_control(&self, control: ControlMessage) -> bool {
+        let mut inner = self.lock();
+        if inner.is_closed {
+            return false;
+        }
+        inner.controls.push(control);
+        self.has_control.store(true, Ordering::Release);
+        self.notify(inner);
+        true
+    }
+
+    /// Suspends or resumes the broker: while it is suspended it processes only controls.
+    pub fn set_suspended(&self, is_suspended: bool) {
+        let mut inner = self.lock();
+        inner.is_suspended = is_suspended;
+        self.notify(inner);
+    }
+
+    /// Lets the thread check the clock again, after time was paused, resumed or changed its speed.
+    pub fn wake_up(&self) {
+        let inner = self.lock();
+        self.notify(inner);
+    }
+
+    /// Drops the delayed messages of a peer.
+    pub fn drop_delayed_from(&self, peer: BrokerId) {
+        self.lock()
+            .delayed
+            .retain(|Reverse(delayed)| !matches!(&delayed.item, MailboxItem::Peer { from, .. } if *from == peer));
+    }
+
+    /// Returns new controls without waiting, between two steps.
+    pub fn take_controls(&self) -> Vec<ControlMessage> {
+        if !self.has_control.load(Ordering::Acquire) {
+            return Vec::new();
+        }
+        let mut inner = self.lock();
+        self.has_control.store(false, Ordering::Release);
+        std::mem::take(&mut inner.controls)
+    }
+
+    /// Returns urgent inputs without waiting, between two steps.
+    pub fn take_urgent(&self) -> Vec<MailboxItem> {
+        if !self.has_urgent.load(Ordering::Acquire) {
+            return Vec::new();
+        }
+        let mut inner = self.lock();
+        if inner.is_suspended {
+            return Vec::new();
+        }
+        self.has_urgent.store(false, Ordering::Release);
+        std::mem::take(&mut inner.urgent)
+    }
+
+    /// Whether something has arrived since the last [`Mailbox::receive`].
+    pub fn has_items(&self) -> bool {
+        let inner = self.lock();
+        !inner.items.is_empty() || !inner.urgent.is_empty()
+    }
+
+    /// Waits for inputs, or until `wake_at`, and moves them into `items`.
+    pub fn receive(&self, items: &mut Vec<MailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
+        let mut inner = self.lock();
+        loop {
+            if !inner.controls.is_empty() {
+                return;
+            }
+            let mut deadline = None;
+            if !inner.is_suspended && !clock.is_paused() {
+                let now = clock.now();
+                inner.release_delayed(now);
+                if !inner.urgent.is_empty() {
+                    self.has_urgent.store(false, Ordering::Release);
+                    items.append(&mut inner.urgent);
+                    items.append(&mut inner.items);
+                    return;
+                }
+                if !inner.items.is_empty() {
+                    std::mem::swap(items, &mut inner.items);
+                    return;
+                }
+                if wake_at.is_some_and(|at| at <= now) {
+                    return;
+                }
+                let delayed = inner.delayed.peek().map(|Reverse(delayed)| delayed.at);
+                let next = wake_at.into_iter().chain(delayed).min();
+                deadline = next.and_then(|at| clock.real_deadline(at));
+            }
+            inner.is_asleep = true;
+            inner = match deadline {
+                None => self.wake.wait(inner).unwrap_or_else(PoisonError::into_inner),
+                Some(at) => {
+                    let left = at.saturating_duration_since(std::time::Instant::now());
+                    self.wake.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0
+                }
+            };
+            inner.is_asleep = false;
+        }
+    }
+
+    /// Drops everything: the broker has ended.
+    pub fn close(&self) {
+        let mut inner = self.lock();
+        *inner = MailboxState { is_closed: true, ..MailboxState::default() };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::peer::{AllocateProducerIdsRequest, BeginQuorumEpochRequest};
+    use std::time::Duration;
+
+    fn message(n: u64) -> PeerMessage {
+        let body = AllocateProducerIdsRequest { broker: BrokerId(2), broker_epoch: 1 };
+        PeerMessage { correlation_id: n, cause: None, body: PeerBody::Request(PeerRequest::AllocateProducerIds(body)) }
+    }
+
+    fn peer(n: u64) -> MailboxItem {
+        MailboxItem::Peer { from: BrokerId(2), message: message(n) }
+    }
+
+    fn taken(mailbox: &Mailbox, clock: &LiveClock) -> Vec<u64> {
+        let mut items = Vec::new();
+        mailbox.receive(&mut items, None, clock);
+        let number = |item: &MailboxItem| match item {
+            MailboxItem::Peer { message, .. } => message.correlation_id,
+            _ => panic!("a message"),
+        };
+        items.iter().map(number).collect()
+    }
+
+    #[test]
+    fn delayed_messages_that_are_due_come_first() {
+        let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
+        let soon = clock.now();
+        mailbox.push_at(soon, peer(1));
+        mailbox.push_at(soon, peer(2));
+        mailbox.push_peer(BrokerId(2), message(3), &clock);
+        assert_eq!(taken(&mailbox, &clock), [1, 2, 3]);
+        mailbox.push_at(clock.now() + Duration::from_millis(5), peer(4));
+        assert_eq!(taken(&mailbox, &clock), [4], "waits for it");
+    }
+
+    #[test]
+    fn urgent_messages_overtake_the_rest() {
+        let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
+        let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
+        let urgent =
+            |n| PeerMessage { body: PeerBody::Request(PeerRequest::BeginQuorumEpoch(body.clone())), ..message(n) };
+        mailbox.push_peer(BrokerId(2), message(1), &clock);
+        mailbox.push_peer(BrokerId(2), urgent(2), &clock);
+        assert_eq!(taken(&mailbox, &clock), [2, 1]);
+        mailbox.push_peer(BrokerId(2), message(3), &clock);
+        assert!(mailbox.take_urgent().is_empty());
+        mailbox.push_peer(BrokerId(2), urgent(4), &clock);
+        assert_eq!(mailbox.take_urgent().len(), 1, "between two steps");
+        assert_eq!(taken(&mailbox, &clock), [3]);
+    }
+
+    #[test]
+    fn a_suspended_mailbox_delivers_only_controls() {
+        let (mailbox, clock) = (Mailbox::default(), LiveClock::default());
+        mailbox.set_suspended(true);
+        mailbox.push_peer(BrokerId(2), message(1), &clock);
+        assert!(mailbox.send_control(ControlMessage::Exit(ExitMode::Kill)));
+        let mut items = Vec::new();
+        mailbox.receive(&mut items, Some(Instant::ZERO), &clock);
+        assert!(items.is_empty());
+        assert_eq!(mailbox.take_controls().len(), 1);
+        mailbox.set_suspended(false);
+        assert_eq!(taken(&mailbox, &clock), [1]);
+        mailbox.close();
+        assert!(!mailbox.send_control(ControlMessage::Exit(ExitMode::Kill)));
+    }
+}

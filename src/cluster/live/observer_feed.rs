@@ -1,0 +1,301 @@
+//! Feeds the observer of a live cluster.
+//!
+//! Invariants: events reach the observer once, in the order of the history. The observer assigns the ids of host
+//! events, so it knows every cause that brokers pass on.
+//!
+//! Not here: the resulting view (`observation`).
+
+use crate::live::clock::LiveClock;
+use crate::live::history::{ClusterEvent, ClusterEventKind, EventHistory, ExitReason, FaultCategory, HostEvent};
+use crate::live::status::BrokerPhase;
+use crate::live::supervisor::Supervisor;
+use crate::options::Durability;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::io::LogInfo;
+use kafkarium_engine::observe::{Event, EventKind as Told, SnapshotScope};
+use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::recorder::Recorder;
+use kafkarium_observer::observation::{ClockReading, DiskUsage, HostNote, Observer, active_faults};
+use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, EventKind, ViewRequest};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::EventId;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// The observer, and how far it has been fed.
+pub struct LiveObserver {
+    /// Builds every view.
+    pub observer: Observer,
+    /// Its earlier states, once recording has begun.
+    recorder: Option<Recorder>,
+    last_event: u64,
+    /// Active faults, by their text.
+    active_faults: BTreeMap<String, EventId>,
+    /// The logs of dead brokers that were reported, and the end of the metadata then.
+    reported_dead_logs: Vec<(Arc<[LogInfo]>, i64)>,
+}
+
+impl LiveObserver {
+    /// A watch without events.
+    pub fn new(observer: Observer) -> LiveObserver {
+        LiveObserver {
+            observer,
+            recorder: None,
+            last_event: 0,
+            active_faults: BTreeMap::new(),
+            reported_dead_logs: Vec::new(),
+        }
+    }
+
+    /// Records the states of the observer from now on.
+    pub fn begin_recording(&mut self) {
+        self.recorder.get_or_insert_default();
+    }
+
+    /// The recording up to now.
+    pub fn recording(&self) -> Option<Recording> {
+        self.recorder.as_ref().map(|recorder| recorder.recording(&self.observer))
+    }
+
+    /// The present, or the moment of the recording that is wanted.
+    pub fn view(&mut self, request: &ViewRequest) -> ClusterView {
+        let LiveObserver { observer, recorder, .. } = self;
+        let past = match (recorder.as_mut(), request.at_ms) {
+            (Some(recorder), Some(at_ms)) => recorder.view_at(observer, request, at_ms),
+            _ => None,
+        };
+        past.unwrap_or_else(|| {
+            let recorded = recorder.as_mut().and_then(Recorder::range_until_now);
+            ClusterView { recorded, ..observer.view(request) }
+        })
+    }
+
+    /// Reports the time and all new facts of brokers to the observer. `newest` is the newest known metadata: facts about a topic without a name wait for it.
+    pub fn catch_up(&mut self, clock: &LiveClock, history: &EventHistory, newest: Option<&Arc<MetadataImage>>) {
+        let mode = if clock.is_paused() {
+            ClockMode::Paused { stale_ms: None }
+        } else {
+            ClockMode::Live { speed_permille: clock.speed_permille() }
+        };
+        let moment = ClockReading { at_ms: clock.now().as_millis(), wall_ms: clock.wall(0).0, clock: mode };
+        self.observer.set_time(moment);
+        let (mut events, has_gap) = history.events_after(self.last_event);
+        if let Some(index) = events.iter().position(|event| self.has_unknown_topic(event)) {
+            let known = self.observer.image();
+            match newest {
+                Some(newest) if (newest.epoch, newest.end_offset) > (known.epoch, known.end_offset) => {
+                    self.observer.set_image(Arc::clone(newest));
+                }
+                Some(_) => {}
+                None => events.truncate(index),
+            }
+        }
+        if has_gap {
+            self.observer.record_event_gap();
+        }
+        for event in events {
+            self.last_event = event.number;
+            if let ClusterEventKind::Broker(kind) = event.kind {
+                self.observer.apply_event(&Event { id: event.id, cause: event.cause, at: event.at, kind });
+            }
+        }
+    }
+
+    /// Whether a fact is about a topic that the observer does not know.
+    fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
+        let ClusterEventKind::Broker(Told::LeaderElected { partition, .. } | Told::IsrChanged { partition, .. }) =
+            &event.kind
+        else {
+            return false;
+        };
+        !self.observer.image().topics.contains_key(&partition.topic)
+    }
+
+    /// Takes a fact of the host in; returns its id.
+    pub fn on_host_event(&mut self, event: &HostEvent, cause: Option<EventId>) -> EventId {
+        let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
+        match event {
+            HostEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
+            HostEvent::BrokerRunning { broker } | HostEvent::Resumed { broker } => state(*broker, BrokerState::Running),
+            HostEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
+            HostEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
+            HostEvent::BrokerEnded { broker, how } => state(*broker, broker_state_after(how)),
+            HostEvent::Wiped { broker } => self.add_note(
+                EventKind::DiskFault,
+                format!("broker {broker}'s disk replaced"),
+                Some(*broker),
+                cause,
+                false,
+            ),
+            HostEvent::FaultBegan { sort, text, brokers } => {
+                let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
+                let note =
+                    HostNote { kind: fault_event_kind(*sort), text: text.clone(), broker, cause, is_ongoing: true };
+                let id = self.observer.record_link_event(brokers, note);
+                if let Some(again) = self.active_faults.insert(text.clone(), id) {
+                    self.observer.end_event(again);
+                }
+                id
+            }
+            HostEvent::FaultEnded { text, broker } => {
+                // The active faults show which ones are over.
+                self.add_note(EventKind::Healed, text.clone(), *broker, cause, false)
+            }
+            HostEvent::MachineStalled { by } => {
+                let text = format!("machine stalled {:.1} s", by.as_secs_f64());
+                self.observer.set_notice(Some(text.clone()));
+                self.add_note(EventKind::Clock, text, None, cause, false)
+            }
+            HostEvent::Paused { is_paused } => {
+                let text = if *is_paused { "time is paused" } else { "time runs" };
+                self.add_note(EventKind::Clock, text.to_owned(), None, cause, false)
+            }
+            HostEvent::Speed { permille } => {
+                let text = format!("speed {}", f64::from(*permille) / 1_000.0);
+                self.add_note(EventKind::Clock, text, None, cause, false)
+            }
+            HostEvent::ClientRefused { peer, reason } => {
+                self.add_note(EventKind::Mark, format!("client {peer} refused: {reason}"), None, cause, false)
+            }
+            HostEvent::Warning { text } => {
+                self.add_note(EventKind::Mark, format!("warning: {text}"), None, cause, false)
+            }
+        }
+    }
+
+    fn add_note(
+        &mut self,
+        kind: EventKind,
+        text: String,
+        broker: Option<BrokerId>,
+        cause: Option<EventId>,
+        is_ongoing: bool,
+    ) -> EventId {
+        self.observer.record_host_event(HostNote { kind, text, broker, cause, is_ongoing })
+    }
+
+    /// Ends all faults that were reported so far.
+    pub fn end_all_faults(&mut self) {
+        for id in std::mem::take(&mut self.active_faults).into_values() {
+            self.observer.end_event(id);
+        }
+    }
+
+    /// Ends the faults whose text `has_ended` accepts.
+    pub fn end_faults(&mut self, has_ended: impl Fn(&str) -> bool) {
+        let over: Vec<String> = self.active_faults.keys().filter(|text| has_ended(text)).cloned().collect();
+        for text in over {
+            if let Some(id) = self.active_faults.remove(&text) {
+                self.observer.end_event(id);
+            }
+        }
+    }
+}
+
+fn broker_state_after(how: &ExitReason) -> BrokerState {
+    match how {
+        ExitReason::Stopped => BrokerState::Stopped,
+        ExitReason::Killed => BrokerState::Killed,
+        ExitReason::PowerLost => BrokerState::PowerLost,
+        ExitReason::Crashed { message } => BrokerState::Crashed { message: message.clone() },
+    }
+}
+
+fn fault_event_kind(sort: FaultCategory) -> EventKind {
+    match sort {
+        FaultCategory::LinkCut => EventKind::LinkCut,
+        FaultCategory::LinkSlow => EventKind::LinkSlow,
+        FaultCategory::LinkLossy => EventKind::LinkLossy,
+        FaultCategory::DiskSlow => EventKind::DiskSlow,
+        FaultCategory::DiskFault => EventKind::DiskFault,
+        FaultCategory::Clock => EventKind::Clock,
+        FaultCategory::Access => EventKind::Access,
+    }
+}
+
+impl Supervisor {
+    /// Passes snapshots of all brokers to the observer: in a large cluster of what is in view, and of the rest in turn. Takes as long as the slowest broker's
+    /// step, 200 ms at most.
+    pub(super) fn refresh(&self) {
+        self.refresh_with(Observer::next_scope);
+    }
+
+    /// The same with these groups, or with all.
+    pub(super) fn refresh_groups(&self, groups: Option<Vec<Arc<str>>>) {
+        self.refresh_with(|observer, id| SnapshotScope { groups: groups.clone(), ..observer.next_scope(id) });
+    }
+
+    /// The same with everything that is to be counted.
+    pub(super) fn refresh_scope(&self, report_scope: &ReportScope) {
+        let scope = self.host.watch().observer.snapshot_scope(report_scope);
+        self.refresh_with(|_, _| scope.clone());
+        // A group may have committed offsets in further partitions, whose ends its lag needs.
+        let wider = self.host.watch().observer.snapshot_scope(report_scope);
+        if scope.partitions.is_some() && wider != scope {
+            self.refresh_with(|_, _| wider.clone());
+        }
+    }
+
+    fn refresh_with(&self, scope: impl Fn(&mut Observer, BrokerId) -> SnapshotScope) {
+        // One refresh at a time.
+        let mut owners = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let ids: Vec<BrokerId> = self.slots().keys().copied().collect();
+        let scopes = {
+            let mut observed = self.host.watch();
+            ids.into_iter().map(|id| (id, scope(&mut observed.observer, id))).collect()
+        };
+        let snapshots = self.snapshots(&scopes);
+        let activity = self.client_activity(&mut owners);
+        self.external_clients.store(self.count_external_clients(&owners), Ordering::Relaxed);
+        let mut dead = Vec::new();
+        let mut disks = Vec::new();
+        for (id, slot) in self.slots().iter() {
+            if matches!(slot.status.phase(), BrokerPhase::Ended(_)) && !slot.logs.is_empty() {
+                dead.push((*id, Arc::clone(&slot.logs)));
+            }
+            disks.extend(slot.status.store().map(|store| (*id, store.bytes())));
+        }
+        let faults = self.active_faults();
+        let passed = self.host.link_traffic();
+        let links = self.host.with_links(|links| active_faults::link_reports(links, &passed));
+        let report = self.workload.ledger();
+        let count = u64::from(self.options.brokers.max(1));
+        let limit = self.options.memory_limit.filter(|_| self.options.durability == Durability::Memory);
+        let mut observed = self.host.watch();
+        let newest =
+            snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
+        observed.catch_up(&self.host.clock, &self.host.history, newest);
+        // The last message that was to be dropped may have been.
+        observed.end_faults(|fault| fault.starts_with("drop ") && self.has_fault_ended(fault));
+        let LiveObserver { observer, reported_dead_logs, .. } = &mut *observed;
+        for snapshot in &snapshots {
+            observer.apply_snapshot(snapshot);
+        }
+        observer.apply_client_counts(&activity, |connection| owners.process_of(connection));
+        // Repeated only after new metadata, which may have more partitions.
+        let end_offset = observer.image().end_offset;
+        let reported = std::mem::take(reported_dead_logs);
+        for (id, logs) in dead {
+            if !reported.iter().any(|(before, of)| Arc::ptr_eq(before, &logs) && *of == end_offset) {
+                observer.apply_stored_logs(id, &logs);
+            }
+            reported_dead_logs.push((logs, end_offset));
+        }
+        for (id, bytes) in disks {
+            observer.set_disk(id, DiskUsage { bytes, limit: limit.map(|limit| limit.0 / count) });
+        }
+        observer.set_faults(faults);
+        observer.set_links(links);
+        let deleted = observer.take_deleted_topics();
+        if deleted.is_empty() {
+            observer.set_ledger(report);
+        }
+        if let LiveObserver { observer, recorder: Some(recorder), .. } = &mut *observed {
+            recorder.record(observer);
+        }
+        drop(observed);
+        deleted.iter().for_each(|topic| self.workload.on_topic_deleted(topic));
+    }
+}

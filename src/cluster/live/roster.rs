@@ -1,0 +1,307 @@
+//! The members of a cluster: its id, its brokers with their ports and directory ids, and its first voters. The file
+//! `cluster.json` in the data folder keeps them, so that the same cluster starts again.
+//!
+//! Invariants: a broker keeps its directory id until a wipe. The number of log directories never falls. The first voters
+//! never change; later changes are in the metadata log. The file exists twice, with a checksum (`store/durable_file.rs`).
+//!
+//! Not here: the brokers' data.
+
+use crate::options::ClusterOptions;
+use crate::racks::Racks;
+use kafkarium_engine::prng::Prng;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_storage::durable_file;
+use kafkarium_storage::files::{self, DataFile};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+const ROSTER_FILE: &str = "cluster.json";
+/// Kafka's alphabet for ids in text (URL-safe base 64).
+const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+/// Why a roster cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum RosterError {
+    /// The operating system refuses.
+    #[error("{}: {error}", path.display())]
+    Io { path: PathBuf, error: io::Error },
+    /// It is none.
+    #[error("{} is damaged: {reason}", path.display())]
+    Damaged { path: PathBuf, reason: String },
+    /// Some would be ignored, with their logs.
+    #[error("the brokers have {known} log directories: there can be more, but not fewer")]
+    FewerLogDirs { known: u8 },
+}
+
+/// A broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RosterEntry {
+    pub id: BrokerId,
+    pub port: u16,
+    /// Its log directory.
+    pub directory: DirectoryId,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rack: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct RosterFile {
+    cluster_id: String,
+    /// How many log directories each broker has.
+    #[serde(default = "default_log_dirs", skip_serializing_if = "is_one")]
+    log_dirs: u8,
+    brokers: Vec<RosterEntry>,
+    voters: BTreeMap<i32, DirectoryId>,
+}
+
+fn default_log_dirs() -> u8 {
+    1
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_one(count: &u8) -> bool {
+    *count == 1
+}
+
+/// The cluster id, the brokers and the initial voters of a cluster, stored in `cluster.json`.
+#[derive(Debug)]
+pub struct ClusterRoster {
+    path: Option<PathBuf>,
+    contents: RosterFile,
+    voters: BTreeMap<BrokerId, DirectoryId>,
+}
+
+impl ClusterRoster {
+    /// Reads the roster of a folder, or makes one for what the options ask for. Ports are the options' if they name
+    /// some.
+    ///
+    /// # Errors
+    /// If the file cannot be read or written.
+    pub fn open(
+        folder: &Path,
+        keeps_files: bool,
+        options: &ClusterOptions,
+        rng: &mut Prng,
+    ) -> Result<ClusterRoster, RosterError> {
+        let path = folder.join(ROSTER_FILE);
+        let found = if keeps_files { read_roster(&path)? } else { None };
+        let mut contents = found.clone().unwrap_or_else(|| new_cluster(options, rng));
+        for n in 1..=i32::from(options.brokers) {
+            if !contents.brokers.iter().any(|member| member.id.0 == n) {
+                let rack = Racks::least_used(contents.brokers.iter().map(|member| member.rack.as_ref()));
+                contents.brokers.push(RosterEntry {
+                    id: BrokerId(n),
+                    port: 0,
+                    directory: DirectoryId(rng.uuid()),
+                    rack,
+                });
+            }
+        }
+        contents.brokers.sort_by_key(|member| member.id);
+        if let Some(racks) = &options.racks {
+            let members = contents.brokers.iter_mut().enumerate();
+            members.for_each(|(index, member)| member.rack = racks.rack_at(index).cloned());
+        }
+        let log_dirs = options.log_dirs.unwrap_or(contents.log_dirs);
+        if log_dirs < contents.log_dirs {
+            return Err(RosterError::FewerLogDirs { known: contents.log_dirs });
+        }
+        contents.log_dirs = log_dirs;
+        for (n, member) in (0_u16..).zip(&mut contents.brokers) {
+            if options.first_port > 0 {
+                member.port = options.first_port.saturating_add(n);
+            }
+        }
+        let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
+        let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_copy(&path);
+        let mut roster = ClusterRoster { path: keeps_files.then_some(path), contents, voters };
+        if !is_stored {
+            roster.save()?;
+        }
+        let members = roster.contents.brokers.iter().map(|member| member.id);
+        for id in members.filter(|id| keeps_files && wipe_marker(folder, *id).exists()).collect::<Vec<_>>() {
+            roster.replace_disk(id, DirectoryId(rng.uuid()))?;
+        }
+        Ok(roster)
+    }
+
+    pub fn cluster_id(&self) -> &str {
+        &self.contents.cluster_id
+    }
+
+    /// How many log directories each broker has.
+    pub fn log_dirs(&self) -> u8 {
+        self.contents.log_dirs
+    }
+
+    /// The brokers, by id.
+    pub fn members(&self) -> &[RosterEntry] {
+        &self.contents.brokers
+    }
+
+    /// The voters of the quorum when the cluster was made.
+    pub fn voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
+        &self.voters
+    }
+
+    /// Adds a broker.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn add(&mut self, member: RosterEntry) -> Result<(), RosterError> {
+        self.contents.brokers.push(member);
+        self.save()
+    }
+
+    /// Removes a broker.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn remove(&mut self, id: BrokerId) -> Result<(), RosterError> {
+        self.contents.brokers.retain(|member| member.id != id);
+        self.save()
+    }
+
+    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterRoster::open`] completes it: an empty log under the
+    /// old id would pass for a voter's.
+    ///
+    /// # Errors
+    /// If the files cannot be removed, or the roster cannot be written.
+    pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), RosterError> {
+        let Some(path) = self.path.clone() else {
+            return self.update_member(id, |member| member.directory = directory);
+        };
+        let folder = path.parent().unwrap_or(Path::new("."));
+        let mark = wipe_marker(folder, id);
+        let failed = |error| RosterError::Io { path: mark.clone(), error };
+        DataFile::open_or_create(&mark).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
+        files::remove_all(&broker_directory(folder, id)).map_err(failed)?;
+        self.update_member(id, |member| member.directory = directory)?;
+        // If the mark came back after a power loss, newly written data would be deleted.
+        files::remove_file(&mark).and_then(|()| files::sync_folder(folder)).map_err(failed)
+    }
+
+    /// Stores a broker's port. A failure does no harm: the next start chooses a port again.
+    pub fn set_port(&mut self, id: BrokerId, port: u16) {
+        if self.contents.brokers.iter().any(|member| member.id == id && member.port != port) {
+            drop(self.update_member(id, |member| member.port = port));
+        }
+    }
+
+    fn update_member(&mut self, id: BrokerId, change: impl Fn(&mut RosterEntry)) -> Result<(), RosterError> {
+        self.contents.brokers.iter_mut().filter(|member| member.id == id).for_each(change);
+        self.save()
+    }
+
+    fn save(&self) -> Result<(), RosterError> {
+        let Some(path) = &self.path else { return Ok(()) };
+        durable_file::write_json(path, &self.contents).map_err(|error| RosterError::Io { path: path.clone(), error })
+    }
+}
+
+/// Where a broker keeps what it stores.
+pub fn broker_directory(folder: &Path, id: BrokerId) -> PathBuf {
+    folder.join(format!("broker-{id}"))
+}
+
+/// A file that exists while a broker's disk is replaced.
+fn wipe_marker(folder: &Path, id: BrokerId) -> PathBuf {
+    folder.join(format!("broker-{id}.wiped"))
+}
+
+fn read_roster(path: &Path) -> Result<Option<RosterFile>, RosterError> {
+    durable_file::read_json(path).map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => RosterError::Damaged { path: path.to_owned(), reason: error.to_string() },
+        _ => RosterError::Io { path: path.to_owned(), error },
+    })
+}
+
+fn new_cluster(options: &ClusterOptions, rng: &mut Prng) -> RosterFile {
+    let member =
+        |n: u8| RosterEntry { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
+    let brokers: Vec<RosterEntry> = (1..=options.brokers).map(member).collect();
+    let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
+    let voters = voters.collect();
+    RosterFile { cluster_id: cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
+}
+
+/// An id as Kafka writes it: 22 letters for 16 bytes.
+fn cluster_id(id: uuid::Uuid) -> String {
+    let number = id.as_u128();
+    let letter = |shift: u32| char::from(ALPHABET[usize::try_from(number >> shift & 63).expect("six bits")]);
+    let last = char::from(ALPHABET[usize::try_from((number & 3) << 4).expect("six bits")]);
+    (0..21).map(|n| letter(122 - 6 * n)).chain([last]).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_cluster_comes_back_and_may_grow() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut rng = Prng::new(1);
+        let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
+        let mut first = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("made");
+        first.set_port(BrokerId(2), 4_711);
+        let mut again = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        assert_eq!((again.contents.clone(), again.voters().len()), (first.contents.clone(), 3));
+        let directory = DirectoryId(rng.uuid());
+        again.replace_disk(BrokerId(1), directory).expect("written");
+        let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
+        let grown = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        assert_eq!(grown.members().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
+        assert_eq!((grown.members()[0].directory, grown.voters().len()), (directory, 3));
+        assert!(grown.members().iter().all(|member| member.rack.is_none()));
+        let racks = |options: &ClusterOptions| {
+            let roster = ClusterRoster::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
+            roster.members().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
+        };
+        assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
+        assert_eq!(racks(&ClusterOptions { brokers: 5, ..options.clone() }), "abcab", "they are kept");
+        assert_eq!(racks(&ClusterOptions { racks: Some(Racks::default()), ..options }), "");
+        assert_ne!(grown.voters()[&BrokerId(1)], directory, "the first voters never change");
+    }
+
+    #[test]
+    fn log_directories_are_kept_and_their_number_only_grows() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let open = |log_dirs| {
+            let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
+            ClusterRoster::open(folder.path(), true, &options, &mut Prng::new(1)).map(|roster| roster.log_dirs())
+        };
+        let text = || std::fs::read_to_string(folder.path().join(ROSTER_FILE)).expect("there");
+        assert_eq!((open(None).expect("made"), text().contains("log_dirs")), (1, false), "the file is as before");
+        assert_eq!(
+            (open(Some(3)).expect("more"), open(None).expect("kept"), text().contains("log_dirs")),
+            (3, 3, true)
+        );
+        assert!(matches!(open(Some(2)), Err(RosterError::FewerLogDirs { known: 3 })));
+    }
+
+    #[test]
+    fn a_wipe_that_was_cut_short_is_done_to_its_end() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mut rng = Prng::new(1);
+        let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
+        let first = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("made");
+        let store = broker_directory(folder.path(), BrokerId(1));
+        std::fs::create_dir(&store).expect("made");
+        DataFile::create(&wipe_marker(folder.path(), BrokerId(1))).expect("made");
+        let again = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        let directories =
+            |roster: &ClusterRoster| roster.members().iter().map(|member| member.directory).collect::<Vec<_>>();
+        let (old, new) = (directories(&first), directories(&again));
+        assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
+        let third = ClusterRoster::open(folder.path(), true, &options, &mut rng).expect("read");
+        assert_eq!(directories(&third), new, "once");
+    }
+
+    #[test]
+    fn an_id_is_written_as_kafka_writes_it() {
+        assert_eq!(cluster_id(uuid::Uuid::from_u128(1)), "AAAAAAAAAAAAAAAAAAAAAQ");
+        assert_eq!(cluster_id(uuid::Uuid::from_u128(u128::MAX)), "_____________________w");
+    }
+}

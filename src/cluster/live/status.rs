@@ -1,0 +1,95 @@
+//! The state of a broker, for readers that do not wait for its thread.
+//!
+//! Invariants: the broker's thread and the code that suspends it write the state. Reading it never blocks.
+//!
+//! Not here: the broker's data, which is in its snapshot.
+
+use crate::live::history::ExitReason;
+use kafkarium_storage::StoreControl;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The state of a broker's process.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum BrokerPhase {
+    /// It recovers its store.
+    #[default]
+    Starting,
+    /// It takes part.
+    Running,
+    Ended(ExitReason),
+}
+
+#[derive(Default)]
+struct StatusInner {
+    phase: BrokerPhase,
+    is_fenced: bool,
+    is_controller: bool,
+    is_suspended: bool,
+    store: Option<StoreControl>,
+}
+
+/// The state of a broker's process, which other threads read without waiting for the broker.
+#[derive(Default)]
+pub struct BrokerStatus {
+    inner: Mutex<StatusInner>,
+}
+
+impl BrokerStatus {
+    fn lock(&self) -> MutexGuard<'_, StatusInner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Marks it as running. True if anything is new.
+    pub fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
+        let mut inner = self.lock();
+        let is_new =
+            inner.phase != BrokerPhase::Running || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
+        inner.phase = BrokerPhase::Running;
+        (inner.is_fenced, inner.is_controller) = (is_fenced, is_controller);
+        is_new
+    }
+
+    /// Sets the state of its process.
+    pub fn set_phase(&self, phase: BrokerPhase) {
+        let mut inner = self.lock();
+        if phase != BrokerPhase::Running {
+            inner.is_controller = false;
+        }
+        if matches!(phase, BrokerPhase::Ended(_)) {
+            // An open store keeps the database locked.
+            inner.store = None;
+        }
+        inner.phase = phase;
+    }
+
+    /// The state of its process.
+    pub fn phase(&self) -> BrokerPhase {
+        self.lock().phase.clone()
+    }
+
+    /// It runs, is not fenced and not suspended.
+    pub fn is_serving(&self) -> bool {
+        let inner = self.lock();
+        inner.phase == BrokerPhase::Running && !inner.is_fenced && !inner.is_suspended
+    }
+
+    /// Marks it as suspended, or not.
+    pub fn set_suspended(&self, is_suspended: bool) {
+        self.lock().is_suspended = is_suspended;
+    }
+
+    /// It is frozen.
+    pub fn is_suspended(&self) -> bool {
+        self.lock().is_suspended
+    }
+
+    /// Its store is open.
+    pub fn set_store(&self, store: StoreControl) {
+        self.lock().store = Some(store);
+    }
+
+    /// Its store, while it is open.
+    pub fn store(&self) -> Option<StoreControl> {
+        self.lock().store.clone()
+    }
+}

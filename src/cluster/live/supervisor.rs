@@ -1,0 +1,796 @@
+//! Owns the brokers of a live cluster: starts, stops, kills, suspends and resumes them, and drives the clock.
+//!
+//! Invariants: a broker runs once at a time. It keeps its id, port, log directory and event ids when it restarts; only
+//! a wipe replaces the directory. A command returns after its change is complete.
+//!
+//! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`faults.rs`), views
+//! (`observer_feed.rs`).
+
+use crate::data_dir::{DataDir, DataDirError};
+use crate::live::acceptor::{self, BoundPorts};
+use crate::live::backend::ObserverThread;
+use crate::live::broker_thread::{BrokerExit, BrokerSetup, StoreLocation, run_broker};
+use crate::live::client_link::ClientLink;
+use crate::live::client_processes::ClientProcesses;
+use crate::live::clock::TICK_INTERVAL;
+use crate::live::extra_listener::{ExtraListener, ListenerEndpoint};
+use crate::live::faults::FaultState;
+use crate::live::history::{ExitReason, HostEvent};
+use crate::live::host::BrokerHost;
+use crate::live::jwks;
+use crate::live::login;
+use crate::live::mailbox::{ControlMessage, ExitMode, Mailbox, MailboxItem};
+use crate::live::roster::{self, ClusterRoster, RosterEntry, RosterError};
+use crate::live::security::{ClusterSecurity, SECURED, add_plain_super_user};
+use crate::live::service::{Service, login_splitter};
+use crate::live::status::{BrokerPhase, BrokerStatus};
+use crate::options::{ClusterOptions, DataLocation, Durability};
+use crate::racks::Racks;
+use kafkarium_admin::net::address::format_host_port;
+use kafkarium_command::values::Setting;
+use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
+use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
+use kafkarium_engine::io::{LogInfo, SequenceCounters};
+use kafkarium_engine::observe::{BrokerSnapshot, SnapshotScope};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::observation::{Observer, ObserverConfig};
+use kafkarium_observer::view::Capabilities;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use kafkarium_protocol::peer::EventId;
+use kafkarium_storage::{MemoryStore, StoreOptions};
+use kafkarium_workload::Workload;
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, Hasher};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::mpsc::{Receiver, channel};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// A controlled shutdown that takes longer (no controller answers) becomes a plain one.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+/// Bytes of requests that one broker's connections may hold together.
+const REQUEST_MEMORY_BYTES: usize = 64 * 1024 * 1024;
+/// Kafka's default for `connections.max.idle.ms`.
+const IDLE_MAX_MS: i64 = 600_000;
+/// A broker's thread that does not answer a snapshot in this time is busy with something long.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Why a cluster cannot be started, or a broker added.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub enum StartError {
+    /// A port is taken.
+    #[error("port {} of broker {broker} is in use; the next {} free ports begin at {free}", address.port(), port_count)]
+    PortInUse { broker: BrokerId, address: SocketAddr, port_count: usize, free: u16 },
+    /// A port cannot be bound for another reason.
+    #[error("cannot listen on {address}: {error}")]
+    Listen { address: SocketAddr, error: io::Error },
+    /// A setting is not allowed.
+    #[error("--set {name}: {reason}")]
+    Setting { name: String, reason: String },
+    /// Settings contradict each other.
+    #[error("--set: {0}")]
+    Settings(String),
+    /// The roster of the data folder cannot be used.
+    #[error(transparent)]
+    Roster(#[from] RosterError),
+    /// The data folder cannot be marked.
+    #[error(transparent)]
+    Folder(#[from] DataDirError),
+    /// Keys or passwords cannot be read or written.
+    #[error("security: {0}")]
+    Security(io::Error),
+    /// The operating system gives no thread.
+    #[error("cannot start: {0}")]
+    Thread(#[from] io::Error),
+}
+
+/// A broker, running or not.
+pub(super) struct BrokerSlot {
+    pub(super) member: RosterEntry,
+    pub(super) address: SocketAddr,
+    pub(super) status: Arc<BrokerStatus>,
+    pub(super) mailbox: Arc<Mailbox>,
+    pub(super) service: Option<Arc<Service>>,
+    thread: Option<JoinHandle<BrokerExit>>,
+    /// Its store while it is down, in mode `memory`.
+    memory: Option<MemoryStore>,
+    seqs: SequenceCounters,
+    pub(super) skew_ms: Arc<AtomicI64>,
+    /// When its state changed last.
+    pub(super) since: Instant,
+    /// What is left of its logs, while it is down.
+    pub(super) logs: Arc<[LogInfo]>,
+}
+
+/// The shared state of a live cluster.
+pub struct Supervisor {
+    pub(super) host: Arc<BrokerHost>,
+    pub(super) options: ClusterOptions,
+    /// Free ports that its brokers were given.
+    reserved_ports: Mutex<Vec<acceptor::ReservedPort>>,
+    /// The listeners beside the plain one.
+    pub(super) extra_listeners: Vec<Arc<ExtraListener>>,
+    /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
+    pub(super) security: Option<ClusterSecurity>,
+    pub(super) config: ClusterConfig,
+    pub(super) faults: Mutex<FaultState>,
+    pub(super) slots: Mutex<BTreeMap<BrokerId, BrokerSlot>>,
+    /// The processes of clients. Locked while all brokers are asked for snapshots.
+    pub(super) client_processes: Mutex<ClientProcesses>,
+    /// How many other programs were connected then.
+    pub(super) external_clients: AtomicUsize,
+    /// The thread that does that regularly, while a caller needs it.
+    pub(super) observer_thread: Mutex<Weak<ObserverThread>>,
+    /// Held while a broker is added: its id is the next one.
+    adding: Mutex<()>,
+    /// The cluster's own clients.
+    pub(super) workload: Workload,
+    roster: Mutex<ClusterRoster>,
+    rng: Mutex<Prng>,
+    runtime: tokio::runtime::Runtime,
+    ticker: Mutex<Option<JoinHandle<()>>>,
+    ticker_stop: (Mutex<bool>, Condvar),
+    is_stopped: AtomicBool,
+    data: DataDir,
+}
+
+impl Supervisor {
+    /// Starts all brokers of a data folder, or those of the options in an empty one. Returns once all have been
+    /// started.
+    ///
+    /// # Errors
+    /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
+    pub fn start(options: ClusterOptions, mut data: DataDir) -> Result<Arc<Supervisor>, StartError> {
+        let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
+        let keeps_files = options.durability != Durability::Memory;
+        data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
+        let roster = ClusterRoster::open(data.folder(), keeps_files, &options, &mut rng)?;
+        // Without the id, the cluster is still found by its folder.
+        let _ = data.record_cluster_id(roster.cluster_id());
+        let mut config = cluster_config(&options, &roster)?;
+        let security = ClusterSecurity::open(data.folder(), &options).map_err(StartError::Security)?;
+        let token_key = security.as_ref().and_then(ClusterSecurity::token_key);
+        config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
+        config.clients.jwt_validator = jwks::load(&config)?;
+        config.clients.random_key = login::random_key();
+        let extra_listeners = ExtraListener::from_options(&options, security.as_ref().map(ClusterSecurity::authority));
+        let (listeners, reserved_ports) = bind_all(&options, &roster, &extra_listeners)?;
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(1)
+            .thread_name("sockets")
+            .enable_all()
+            .build()?;
+        let min_session_timeout_ms = config.group_min_session_timeout_ms;
+        let observer = Observer::new(observer_setup(&options, &config));
+        let host = Arc::new(BrokerHost::new(rng.fork("links"), observer));
+        host.clock.set_speed(options.speed.permille);
+        let supervisor = Arc::new(Supervisor {
+            host,
+            config,
+            faults: Mutex::default(),
+            slots: Mutex::default(),
+            client_processes: Mutex::default(),
+            external_clients: AtomicUsize::new(0),
+            observer_thread: Mutex::default(),
+            adding: Mutex::default(),
+            workload: Workload::new(runtime.handle().clone(), "", min_session_timeout_ms),
+            roster: Mutex::new(roster),
+            rng: Mutex::new(rng),
+            runtime,
+            ticker: Mutex::default(),
+            ticker_stop: (Mutex::new(false), Condvar::new()),
+            is_stopped: AtomicBool::new(false),
+            data,
+            options,
+            reserved_ports: Mutex::new(reserved_ports),
+            extra_listeners,
+            security,
+        });
+        supervisor.start_ticking()?;
+        let members = supervisor.roster().members().to_vec();
+        for (member, ports) in members.into_iter().zip(listeners) {
+            supervisor.add_slot(member, ports)?;
+        }
+        supervisor.publish_addresses();
+        supervisor.write_client_configs().map_err(StartError::Security)?;
+        Ok(supervisor)
+    }
+
+    pub(super) fn slots(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerSlot>> {
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn faults(&self) -> MutexGuard<'_, FaultState> {
+        self.faults.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn roster(&self) -> MutexGuard<'_, ClusterRoster> {
+        self.roster.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The cluster's data folder.
+    pub fn data_dir(&self) -> &DataDir {
+        &self.data
+    }
+
+    fn start_ticking(self: &Arc<Self>) -> io::Result<()> {
+        let weak = Arc::downgrade(self);
+        let ticker = std::thread::Builder::new().name("ticker".to_owned()).spawn(move || {
+            while let Some(supervisor) = weak.upgrade() {
+                let (over, wake) = &supervisor.ticker_stop;
+                let over = over.lock().unwrap_or_else(PoisonError::into_inner);
+                let waited =
+                    wake.wait_timeout_while(over, TICK_INTERVAL, |over| !*over).unwrap_or_else(PoisonError::into_inner);
+                if *waited.0 {
+                    return;
+                }
+                drop(waited);
+                if let Some(by) = supervisor.host.clock.tick() {
+                    supervisor.host.emit(HostEvent::MachineStalled { by });
+                }
+            }
+        })?;
+        *self.ticker.lock().unwrap_or_else(PoisonError::into_inner) = Some(ticker);
+        Ok(())
+    }
+
+    /// Adds a broker with bound ports to this host, and starts it.
+    fn add_slot(&self, mut member: RosterEntry, ports: BoundPorts) -> io::Result<()> {
+        let address = ports.first.local_addr()?;
+        member.port = address.port();
+        self.roster().set_port(member.id, member.port);
+        let limit = self.options.memory_limit.map(|limit| limit.0 / u64::from(self.options.brokers.max(1)));
+        let slot = BrokerSlot {
+            address,
+            status: Arc::default(),
+            mailbox: Arc::default(),
+            service: None,
+            thread: None,
+            memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
+            seqs: SequenceCounters::default(),
+            skew_ms: Arc::default(),
+            since: self.host.clock.now(),
+            logs: Arc::default(),
+            member,
+        };
+        let id = slot.member.id;
+        self.host.watch().observer.add_broker(id, slot.address.port());
+        let mut slots = self.slots();
+        slots.insert(id, slot);
+        self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
+    }
+
+    /// Starts a broker's thread.
+    fn spawn_broker(&self, slot: &mut BrokerSlot, ports: BoundPorts) -> io::Result<()> {
+        let id = slot.member.id;
+        let cause = self.host.emit(HostEvent::BrokerStarting { broker: id });
+        (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
+        let splitter = login_splitter(&self.config);
+        let link = Arc::new(ClientLink::new(Arc::clone(&self.host), id));
+        let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
+        let idle_max = idle_max(&self.config);
+        let service = Arc::new(Service::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_max));
+        service.gate.set_closed(self.host.clock.is_paused());
+        slot.service = Some(Arc::clone(&service));
+        slot.since = self.host.clock.now();
+        let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
+        let setup = BrokerSetup {
+            config: self.broker_config(&slot.member, &mut rng),
+            location: match slot.memory.take() {
+                Some(store) => StoreLocation::Memory(Box::new(store)),
+                None => StoreLocation::Directory(self.broker_directory(id)),
+            },
+            options: store_options(&self.options, self.config.log_dirs),
+            host: Arc::clone(&self.host),
+            mailbox: Arc::clone(&slot.mailbox),
+            service: Arc::clone(&service),
+            status: Arc::clone(&slot.status),
+            seqs: slot.seqs.clone(),
+            rng: rng.fork("broker"),
+            skew_ms: Arc::clone(&slot.skew_ms),
+            disk: self.faults().disk_of(id),
+            cause: Some(cause),
+        };
+        drop(rng);
+        let runtime = self.runtime.handle().clone();
+        let status = Arc::clone(&slot.status);
+        let host = Arc::clone(&self.host);
+        let thread = std::thread::Builder::new().name(format!("broker-{id}")).spawn(move || {
+            let accept_with = Arc::clone(&setup.service);
+            let end = run_broker(setup, move || {
+                let _inside = runtime.enter();
+                let others = ports.others.into_iter().map(|(port, endpoint)| (port, Some(endpoint)));
+                for (port, endpoint) in std::iter::once((ports.first, None)).chain(others) {
+                    if let Err(error) = acceptor::start_accepting(port, &accept_with, endpoint) {
+                        panic!("cannot accept connections: {error}");
+                    }
+                }
+            });
+            status.set_phase(BrokerPhase::Ended(end.how.clone()));
+            host.history.mark_changed();
+            end
+        })?;
+        slot.thread = Some(thread);
+        Ok(())
+    }
+
+    /// `HOST:PORT,…` as a client wants it.
+    pub fn bootstrap_servers(&self) -> String {
+        let host = self.options.advertised_host();
+        let slots = self.slots();
+        let addresses: Vec<String> = slots.values().map(|slot| format_host_port(&host, slot.address.port())).collect();
+        addresses.join(",")
+    }
+
+    /// The addresses for the cluster's own clients, whatever is advertised.
+    pub(super) fn internal_servers(&self) -> String {
+        self.internal_servers_from(None)
+    }
+
+    /// The same, with one broker first: a broker that is cut off could return old metadata.
+    pub(super) fn internal_servers_from(&self, first: Option<BrokerId>) -> String {
+        let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
+        let mut ports: Vec<(BrokerId, u16)> =
+            self.slots().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
+        ports.sort_by_key(|(id, _)| Some(*id) != first);
+        let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
+        addresses.collect::<Vec<_>>().join(",")
+    }
+
+    fn publish_addresses(&self) {
+        let servers = self.bootstrap_servers();
+        self.host.watch().observer.set_bootstrap_servers(servers);
+        self.workload.set_bootstrap_servers(&self.internal_servers());
+    }
+
+    fn broker_config(&self, member: &RosterEntry, rng: &mut Prng) -> BrokerConfig {
+        let roster = self.roster();
+        BrokerConfig {
+            broker: member.id,
+            directory: member.directory,
+            incarnation: rng.uuid(),
+            host: self.options.advertised_host(),
+            port: member.port,
+            rack: member.rack.clone(),
+            initial_voters: roster.voters().clone(),
+            cluster: self.config.clone(),
+        }
+    }
+
+    pub(super) fn broker_directory(&self, id: BrokerId) -> PathBuf {
+        roster::broker_directory(self.data.folder(), id)
+    }
+
+    /// Waits for a thread that ends, and keeps what it returns.
+    fn join_thread(&self, slot: &mut BrokerSlot) {
+        let Some(thread) = slot.thread.take() else { return };
+        match thread.join() {
+            Ok(BrokerExit { memory, seqs, logs, how }) => {
+                slot.memory = memory;
+                slot.seqs = seqs;
+                slot.logs = logs.into();
+                slot.status.set_phase(BrokerPhase::Ended(how));
+            }
+            Err(_) => {
+                let message = "its thread ended without a word".to_owned();
+                slot.status.set_phase(BrokerPhase::Ended(ExitReason::Crashed { message }));
+            }
+        }
+        slot.since = self.host.clock.now();
+        self.host.history.mark_changed();
+    }
+
+    /// Ends a broker as `kill -9` does. False if it is down.
+    pub fn kill(&self, id: BrokerId) -> bool {
+        self.terminate(id, ExitMode::Kill, ExitReason::Killed)
+    }
+
+    /// Simulates a power loss. False if the broker is down.
+    pub fn power_loss(&self, id: BrokerId) -> bool {
+        self.terminate(id, ExitMode::PowerLoss, ExitReason::PowerLost)
+    }
+
+    fn terminate(&self, id: BrokerId, end: ExitMode, how: ExitReason) -> bool {
+        let mut slots = self.slots();
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
+        let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, how });
+        if let Some(service) = &slot.service {
+            match end {
+                ExitMode::Kill => service.shut(true),
+                ExitMode::PowerLoss => service.fall_silent(),
+                ExitMode::Close => service.shut(false),
+            }
+        }
+        self.host.remove_broker(id, end != ExitMode::PowerLoss, Some(cause));
+        slot.mailbox.send_control(ControlMessage::Exit(end));
+        self.join_thread(slot);
+        slot.status.set_suspended(false);
+        true
+    }
+
+    /// Stops a broker by a controlled shutdown, and returns when it has ended. False if it is down.
+    pub fn stop(&self, id: BrokerId) -> bool {
+        let status = {
+            let slots = self.slots();
+            let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
+            let cause = self.host.emit(HostEvent::BrokerStopping { broker: id });
+            slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
+            Arc::clone(&slot.status)
+        };
+        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerPhase::Ended(_))) {
+            return self.terminate(id, ExitMode::Close, ExitReason::Stopped);
+        }
+        // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
+        if let Some(slot) = self.slots().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
+            self.join_thread(slot);
+        }
+        true
+    }
+
+    /// Suspends a broker. False if it is down or suspended.
+    pub fn suspend(&self, id: BrokerId) -> bool {
+        let mut slots = self.slots();
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && !slot.status.is_suspended()) else {
+            return false;
+        };
+        slot.status.set_suspended(true);
+        slot.since = self.host.clock.now();
+        if let Some(service) = &slot.service {
+            service.gate.set_closed(true);
+        }
+        slot.mailbox.set_suspended(true);
+        self.host.emit(HostEvent::Suspended { broker: id });
+        true
+    }
+
+    /// Resumes a suspended broker. False if it is not suspended.
+    pub fn resume(&self, id: BrokerId) -> bool {
+        let mut slots = self.slots();
+        let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && slot.status.is_suspended()) else {
+            return false;
+        };
+        self.host.emit(HostEvent::Resumed { broker: id });
+        slot.status.set_suspended(false);
+        slot.since = self.host.clock.now();
+        if let Some(service) = &slot.service {
+            service.gate.set_closed(self.host.clock.is_paused());
+        }
+        slot.mailbox.set_suspended(false);
+        true
+    }
+
+    /// Restarts a broker that is down. False if it is running.
+    ///
+    /// # Errors
+    /// If its port was taken meanwhile.
+    pub fn restart(&self, id: BrokerId) -> Result<bool, StartError> {
+        let mut slots = self.slots();
+        let port_count = slots.len();
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
+        self.join_thread(slot);
+        if let Some(service) = slot.service.take() {
+            // Clients of a machine without power see the reset when the machine is back.
+            service.shut(true);
+            service.gate.set_closed(false);
+            service.await_closed();
+        }
+        let address = slot.address;
+        let first = acceptor::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
+        let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
+        self.spawn_broker(slot, BoundPorts { first, others })?;
+        Ok(true)
+    }
+
+    fn random_directory_id(&self) -> DirectoryId {
+        DirectoryId(self.rng.lock().unwrap_or_else(PoisonError::into_inner).uuid())
+    }
+
+    /// Replaces a dead broker's disk by an empty one, with a new directory id.
+    ///
+    /// # Errors
+    /// If it is running, or the files cannot be removed.
+    pub fn wipe(&self, id: BrokerId) -> io::Result<()> {
+        let mut slots = self.slots();
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else {
+            return Err(io::Error::other(format!("broker {id} lives")));
+        };
+        self.join_thread(slot);
+        let directory = self.random_directory_id();
+        self.roster().replace_disk(id, directory).map_err(io::Error::other)?;
+        if let Some(memory) = &mut slot.memory {
+            *memory = MemoryStore::new(memory.limit_bytes());
+        }
+        slot.member.directory = directory;
+        slot.logs = Arc::default();
+        self.host.emit(HostEvent::Wiped { broker: id });
+        Ok(())
+    }
+
+    /// Adds a broker with the next id and starts it.
+    ///
+    /// # Errors
+    /// If there are as many as there can be, or no port is free.
+    pub fn add_broker(&self) -> Result<BrokerId, StartError> {
+        let _one_at_a_time = self.adding.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = self.slots().values().map(|slot| (slot.member.id, slot.address.port())).max();
+        let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
+        let id = BrokerId(last_id.0 + 1);
+        if self.slots().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
+            let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
+            return Err(StartError::Thread(io::Error::other(reason)));
+        }
+        let next_port = if self.options.first_port == 0 { 0 } else { last_port.saturating_add(1) };
+        let mut address = SocketAddr::new(self.options.listen, next_port);
+        if let Some(port) = (next_port == 0).then(|| acceptor::reserve_port(address)).flatten() {
+            address = port.address;
+            self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
+        }
+        let first = acceptor::bind(address).or_else(|_| acceptor::bind(SocketAddr::new(self.options.listen, 0)))?;
+        let directory = self.random_directory_id();
+        let ports = BoundPorts { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
+        let rack = Racks::least_used(self.roster().members().iter().map(|member| member.rack.as_ref()));
+        let member = RosterEntry { id, port: ports.first.local_addr()?.port(), directory, rack };
+        self.roster().add(member.clone())?;
+        self.add_slot(member, ports)?;
+        self.publish_addresses();
+        Ok(id)
+    }
+
+    /// Removes a broker that is down, with its files. False if it is running or not known.
+    ///
+    /// # Errors
+    /// If the files cannot be removed.
+    pub fn remove_broker(&self, id: BrokerId) -> Result<bool, StartError> {
+        let mut slots = self.slots();
+        let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
+        self.join_thread(slot);
+        if let Some(service) = slot.service.take() {
+            service.shut(true);
+            // The next broker may get its port.
+            service.await_closed();
+        }
+        slots.remove(&id);
+        let directory = self.random_directory_id();
+        self.roster().replace_disk(id, directory)?;
+        drop(slots);
+        self.roster().remove(id)?;
+        self.host.watch().observer.remove_broker(id);
+        self.publish_addresses();
+        self.host.history.mark_changed();
+        Ok(true)
+    }
+
+    /// Pauses or resumes time. False if nothing changes.
+    pub fn set_paused(&self, is_paused: bool) -> bool {
+        if !self.host.clock.set_paused(is_paused) {
+            return false;
+        }
+        for slot in self.slots().values() {
+            let silent = matches!(slot.status.phase(), BrokerPhase::Ended(_)) || slot.status.is_suspended();
+            if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
+                service.gate.set_closed(is_paused);
+            }
+        }
+        self.host.emit(HostEvent::Paused { is_paused });
+        self.update_workload_speed();
+        self.wake_all();
+        true
+    }
+
+    /// Lets every timer check the clock again, after time was paused, resumed or changed its speed.
+    fn wake_all(&self) {
+        self.host.wake_all();
+        for service in self.slots().values().filter_map(|slot| slot.service.as_ref()) {
+            service.poke();
+        }
+    }
+
+    /// Adapts the cluster's own loads to its time.
+    fn update_workload_speed(&self) {
+        let clock = &self.host.clock;
+        self.workload.set_speed(if clock.is_paused() { 0 } else { clock.speed_permille() });
+    }
+
+    /// Sets the speed of time, in thousandths.
+    pub fn set_speed(&self, permille: u32) {
+        self.host.clock.set_speed(permille);
+        self.host.emit(HostEvent::Speed { permille });
+        self.update_workload_speed();
+        self.wake_all();
+    }
+
+    /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
+    pub(super) fn snapshots(&self, scopes: &BTreeMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
+        let receivers: Vec<Receiver<BrokerSnapshot>> = self
+            .slots()
+            .iter()
+            .filter(|(_, slot)| slot.status.phase() == BrokerPhase::Running)
+            .filter_map(|(id, slot)| {
+                let (reply, receiver) = channel();
+                let scope = scopes.get(id).cloned().unwrap_or_default();
+                slot.mailbox.send_control(ControlMessage::Snapshot { scope, reply }).then_some(receiver)
+            })
+            .collect();
+        let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
+        let responses = receivers.into_iter().filter_map(|receiver| {
+            let left = until.saturating_duration_since(std::time::Instant::now());
+            receiver.recv_timeout(left).ok()
+        });
+        responses.collect()
+    }
+
+    /// Waits until a condition holds, and checks it after every change. Returns whether it holds in time.
+    pub fn wait_until(&self, limit: Duration, is_true: impl Fn() -> bool) -> bool {
+        let until = std::time::Instant::now() + limit;
+        let mut version = self.host.history.version();
+        loop {
+            if is_true() {
+                return true;
+            }
+            let left = until.saturating_duration_since(std::time::Instant::now());
+            if left.is_zero() {
+                return false;
+            }
+            // Some conditions change without an event.
+            version = self.host.history.wait_for_change(version, left.min(Duration::from_millis(20)));
+        }
+    }
+
+    /// Stops everything: every broker flushed and marked as clean. Does nothing the second time.
+    pub fn shut_down(&self) {
+        if self.is_stopped.swap(true, Ordering::SeqCst) {
+            return;
+        }
+        self.workload.shut_down();
+        // This works while time is paused, too. All are ended at once, then each is waited for.
+        for slot in self.slots().values() {
+            slot.mailbox.send_control(ControlMessage::Exit(ExitMode::Close));
+        }
+        for slot in self.slots().values_mut() {
+            // It may have started since.
+            slot.mailbox.send_control(ControlMessage::Exit(ExitMode::Close));
+            self.join_thread(slot);
+            if let Some(service) = slot.service.take() {
+                service.shut(false);
+            }
+        }
+        *self.ticker_stop.0.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        self.ticker_stop.1.notify_all();
+        let ticker = self.ticker.lock().unwrap_or_else(PoisonError::into_inner).take();
+        // The ticker itself may be the last to hold this.
+        if let Some(ticker) = ticker.filter(|ticker| ticker.thread().id() != std::thread::current().id()) {
+            drop(ticker.join());
+        }
+    }
+
+    /// Reports an event of the host.
+    pub(super) fn emit(&self, event: HostEvent) -> EventId {
+        self.host.emit(event)
+    }
+}
+
+impl Drop for Supervisor {
+    fn drop(&mut self) {
+        self.shut_down();
+    }
+}
+
+pub(super) fn is_alive(slot: &BrokerSlot) -> bool {
+    slot.thread.is_some() && !matches!(slot.status.phase(), BrokerPhase::Ended(_))
+}
+
+/// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
+fn bind_all(
+    options: &ClusterOptions,
+    roster: &ClusterRoster,
+    extra_listeners: &[Arc<ExtraListener>],
+) -> Result<(Vec<BoundPorts>, Vec<acceptor::ReservedPort>), StartError> {
+    let port_count = roster.members().len();
+    let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
+    for member in roster.members() {
+        let mut address = SocketAddr::new(options.listen, member.port);
+        if options.first_port == 0
+            && let Some(port) = acceptor::reserve_port(address)
+        {
+            address = port.address;
+            reserved_ports.push(port);
+        }
+        let bound = match acceptor::bind(address) {
+            // It is the broker's previous port, and no option asks for it.
+            Err(error) if error.kind() == io::ErrorKind::AddrInUse && options.first_port == 0 => {
+                acceptor::bind(SocketAddr::new(options.listen, 0))
+            }
+            bound => bound,
+        };
+        let first = bound.map_err(|error| bind_error(member.id, address, port_count, error))?;
+        listeners.push(BoundPorts { first, others: bind_extra_listeners(extra_listeners, options.listen, member.id)? });
+    }
+    Ok((listeners, reserved_ports))
+}
+
+fn cluster_config(options: &ClusterOptions, roster: &ClusterRoster) -> Result<ClusterConfig, StartError> {
+    let mut config = ClusterConfig::preset(options.timing, roster.cluster_id(), roster.members().len());
+    let secured = if options.is_secure { &SECURED[..] } else { &[] };
+    let secured = secured.iter().map(|(key, value)| Setting { key: (*key).to_owned(), value: (*value).to_owned() });
+    (config.streams.is_on, config.log_dirs) = (true, roster.log_dirs());
+    // With racks, consumers read from the replica in theirs.
+    config.clients.selects_by_rack = roster.members().iter().any(|member| member.rack.is_some());
+    for setting in secured.chain(options.settings.iter().cloned()) {
+        set_static(&mut config, &setting.key, &setting.value)
+            .map_err(|error| StartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
+    }
+    add_plain_super_user(options, &mut config.access.super_users).map_err(StartError::Settings)?;
+    validate_timeouts(&config).map_err(|error| StartError::Settings(error.to_string()))?;
+    Ok(config)
+}
+
+fn observer_setup(options: &ClusterOptions, config: &ClusterConfig) -> ObserverConfig {
+    let can = Capabilities {
+        pause: true,
+        slow: true,
+        recall: true,
+        faults: true,
+        demo: true,
+        sql: true,
+        secure: options.is_secure || !options.listeners.is_empty(),
+        ..Capabilities::default()
+    };
+    let quit_loses = match (options.durability, &options.data_location) {
+        (Durability::Memory, _) => Some("The records of this run are in memory only.".to_owned()),
+        (_, DataLocation::Ephemeral) => Some("The records of this run are not kept.".to_owned()),
+        _ => None,
+    };
+    ObserverConfig {
+        name: "local".to_owned(),
+        bootstrap_servers: String::new(),
+        can,
+        quit_loses,
+        utc_offset_s: 0,
+        cluster: config.clone(),
+        brokers: Vec::new(),
+    }
+}
+
+/// `connections.max.idle.ms`: ten minutes by default, and no limit if it is negative.
+fn idle_max(config: &ClusterConfig) -> Option<Duration> {
+    let set = config.properties.get("connections.max.idle.ms").and_then(|value| value.parse::<i64>().ok());
+    u64::try_from(set.unwrap_or(IDLE_MAX_MS)).ok().map(|idle_max_ms| Duration::from_millis(idle_max_ms.max(1)))
+}
+
+fn store_options(options: &ClusterOptions, log_dirs: u8) -> StoreOptions {
+    let durability = match options.durability {
+        Durability::Process => kafkarium_storage::Durability::Process,
+        Durability::Sync => kafkarium_storage::Durability::Sync,
+        Durability::Memory => kafkarium_storage::Durability::Memory,
+    };
+    StoreOptions { durability, log_dirs, ..StoreOptions::default() }
+}
+
+/// Binds a broker's ports of the listeners beside the plain one.
+fn bind_extra_listeners(
+    extra_listeners: &[Arc<ExtraListener>],
+    listen: IpAddr,
+    broker: BrokerId,
+) -> Result<Vec<(TcpListener, ListenerEndpoint)>, StartError> {
+    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.endpoint(broker)))).collect()
+}
+
+fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: io::Error) -> StartError {
+    if error.kind() != io::ErrorKind::AddrInUse {
+        return StartError::Listen { address, error };
+    }
+    let count = u16::try_from(port_count).unwrap_or(1);
+    let is_free = |first: &u16| {
+        let range = *first..first.saturating_add(count);
+        range.into_iter().all(|port| acceptor::bind(SocketAddr::new(address.ip(), port)).is_ok())
+    };
+    // In steps of ten: easy to remember and to type.
+    let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);
+    StartError::PortInUse { broker, address, port_count, free }
+}

@@ -1,0 +1,176 @@
+//! TLS on a client's connection: decrypts and encrypts on the thread that reads or writes.
+//!
+//! Invariants: it uses the socket only on request, so a suspended broker or a cut link delays the handshake too.
+//! Invalid input is answered with a TLS alert, and reported as text.
+//!
+//! Not here: certificates (`security/cert_resolver.rs`).
+
+use crate::security::subject::distinguished_name;
+use bytes::BytesMut;
+use kafkarium_admin::net::x509::{self, SUPPORTED_KEYS};
+use rustls::{AlertDescription, Error, ServerConfig, ServerConnection};
+use std::cell::RefCell;
+use std::io::{self, BufRead, IoSlice, Write};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::net::TcpStream;
+
+/// The most bytes that are read from a socket at once.
+const READ_BYTES: usize = 64 * 1024;
+
+thread_local! {
+    /// The last encrypted input. All connections of a thread share it, since none keeps data there.
+    static READ_BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
+
+/// The server side of the TLS session on one client connection.
+pub struct TlsSession {
+    session: Mutex<ServerConnection>,
+}
+
+/// A socket that takes what it can at once.
+struct NonBlockingWriter<'a>(&'a TcpStream);
+
+impl Write for NonBlockingWriter<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.try_write(bytes)
+    }
+
+    fn write_vectored(&mut self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.0.try_write_vectored(pieces)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl TlsSession {
+    /// A session that begins with the client's message.
+    pub fn new(config: Arc<ServerConfig>) -> TlsSession {
+        let session = ServerConnection::new(config).expect("no fragments of a size of ours");
+        TlsSession { session: Mutex::new(session) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, ServerConnection> {
+        self.session.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Decrypts input into a buffer. `Ok(0)`: the client has ended; `WouldBlock`: no data for the broker has arrived yet.
+    ///
+    /// # Errors
+    /// Of the socket; `InvalidData` with the reason in words if the client breaks TLS' rules or does not accept ours.
+    pub fn try_read(&self, stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
+        READ_BUFFER.with_borrow_mut(|input| {
+            input.resize(READ_BYTES, 0);
+            let read = stream.try_read(input)?;
+            let mut session = self.lock();
+            let decrypted = decrypt(&mut session, &input[..read], buffer);
+            if decrypted.is_err() {
+                // The alert. A client that does not read it sees the connection end.
+                drop(flush_tls(&mut session, stream));
+            }
+            match decrypted? {
+                (0, false) if read > 0 => Err(io::ErrorKind::WouldBlock.into()),
+                (decrypted, _) => Ok(decrypted),
+            }
+        })
+    }
+
+    /// Encrypts as much as there is room for, and writes what the socket takes. Returns how much was encrypted.
+    ///
+    /// # Errors
+    /// Of the socket; `WouldBlock` if there was no room.
+    pub fn try_write_vectored(&self, stream: &TcpStream, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+        let mut session = self.lock();
+        let encrypted = session.writer().write_vectored(pieces)?;
+        let is_out = flush_tls(&mut session, stream)?;
+        match encrypted {
+            0 if is_out => Ok(session.writer().write_vectored(pieces)?),
+            0 => Err(io::ErrorKind::WouldBlock.into()),
+            encrypted => Ok(encrypted),
+        }
+    }
+
+    /// Whether the handshake is not complete yet.
+    pub fn is_handshaking(&self) -> bool {
+        self.lock().is_handshaking()
+    }
+
+    /// Whether encrypted data was not written yet.
+    pub fn wants_write(&self) -> bool {
+        self.lock().wants_write()
+    }
+
+    /// Writes encrypted data. True when nothing is left.
+    ///
+    /// # Errors
+    /// Of the socket.
+    pub fn flush(&self, stream: &TcpStream) -> io::Result<bool> {
+        flush_tls(&mut self.lock(), stream)
+    }
+
+    /// Sends `close_notify`, if the socket takes it.
+    pub fn send_close_notify(&self, stream: &TcpStream) {
+        let mut session = self.lock();
+        session.send_close_notify();
+        drop(flush_tls(&mut session, stream));
+    }
+
+    /// The subject of the client's certificate; `None`: it has sent none.
+    pub fn client_subject(&self) -> Option<String> {
+        distinguished_name(self.lock().peer_certificates()?.first()?)
+    }
+}
+
+/// Decrypts input. Returns the number of decrypted bytes, and whether the client has sent `close_notify`.
+fn decrypt(session: &mut ServerConnection, mut input: &[u8], buffer: &mut BytesMut) -> io::Result<(usize, bool)> {
+    let before = buffer.len();
+    while !input.is_empty() {
+        session.read_tls(&mut input)?;
+        session
+            .process_new_packets()
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, describe_tls_error(&error)))?;
+        let mut reader = session.reader();
+        // An error: the input has no more data.
+        while let Ok(decrypted) = reader.fill_buf() {
+            let count = decrypted.len();
+            if count == 0 {
+                return Ok((buffer.len() - before, true));
+            }
+            buffer.extend_from_slice(decrypted);
+            reader.consume(count);
+        }
+    }
+    Ok((buffer.len() - before, false))
+}
+
+fn flush_tls(session: &mut ServerConnection, stream: &TcpStream) -> io::Result<bool> {
+    while session.wants_write() {
+        match session.write_tls(&mut NonBlockingWriter(stream)) {
+            Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
+            Ok(_) => {}
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(false),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(true)
+}
+
+/// The error in words, for the user.
+fn describe_tls_error(error: &Error) -> String {
+    match error {
+        Error::AlertReceived(alert) => match alert {
+            AlertDescription::UnknownCA => "it does not trust this cluster's authority".to_owned(),
+            AlertDescription::CertificateExpired => "it found this broker's certificate expired".to_owned(),
+            alert => format!("it does not accept this broker's certificate ({alert:?})"),
+        },
+        Error::InvalidMessage(_) => "it speaks no TLS on a port of TLS".to_owned(),
+        Error::NoCertificatesPresented => {
+            format!("it shows no certificate, and this listener requires one, with a key of {SUPPORTED_KEYS}")
+        }
+        Error::InvalidCertificate(reason) => {
+            x509::unsupported(reason).unwrap_or_else(|| format!("its certificate is not accepted ({reason})"))
+        }
+        error => format!("TLS failed: {error}"),
+    }
+}

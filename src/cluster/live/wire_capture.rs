@@ -1,0 +1,331 @@
+//! Records the messages of a live cluster while the Wire screen is open: each broker writes them to a bounded queue,
+//! and the reader empties all queues into one ring buffer.
+//!
+//! Invariants: while the screen is closed, a message costs one relaxed load of an atomic, without locks and
+//! allocations. While it is open, no broker waits for it: a full queue drops its oldest message, a queue that is being
+//! emptied accepts none, and both are counted. Messages with many records are stored without them, so that they do not
+//! use memory.
+//!
+//! Not here: the display of messages (`picture::messages`), and the time when a client sent a request, which is
+//! unknown.
+
+use kafkarium_command::link_faults::estimated_size;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::messages::{MessageBody, MessageKey, MessageOutline, MessageRing, MessageRole};
+use kafkarium_observer::view::{WireEnd, WireRequest, WireView};
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, TryLockError};
+
+/// The most notes of a broker between two reads.
+const QUEUE_MAX: usize = 1_024;
+/// A message with more bytes of records than this is noted without its contents.
+const BODY_BYTES_MAX: usize = 16 * 1024;
+
+/// What happened to a message.
+enum CaptureKind {
+    Sent(WireEnd, WireEnd, Box<MessageBody>),
+    Held,
+    Arrived,
+    Lost(&'static str),
+}
+
+struct CaptureEvent {
+    at: Instant,
+    key: MessageKey,
+    kind: CaptureKind,
+}
+
+#[derive(Default)]
+struct CaptureQueue {
+    events: Mutex<VecDeque<CaptureEvent>>,
+    lost: AtomicU64,
+}
+
+impl CaptureQueue {
+    fn push(&self, event: CaptureEvent) {
+        let mut events = match self.events.try_lock() {
+            Ok(events) => events,
+            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+            Err(TryLockError::WouldBlock) => {
+                self.lost.fetch_add(1, Ordering::Relaxed);
+                return;
+            }
+        };
+        if events.len() == QUEUE_MAX {
+            events.pop_front();
+            self.lost.fetch_add(1, Ordering::Relaxed);
+        }
+        events.push_back(event);
+    }
+}
+
+/// The messages in view, and notes that still wait for others.
+#[derive(Default)]
+struct CapturedMessages {
+    ring: MessageRing,
+    /// Notes about messages that are not known yet. Each is kept once.
+    early: Vec<CaptureEvent>,
+    lost: u64,
+}
+
+/// Captures the messages of a live cluster for the Wire screen.
+#[derive(Default)]
+pub struct WireRecorder {
+    watchers: AtomicU32,
+    queues: RwLock<BTreeMap<BrokerId, Arc<CaptureQueue>>>,
+    captured: Mutex<CapturedMessages>,
+}
+
+impl WireRecorder {
+    /// Whether messages are recorded.
+    #[inline]
+    pub fn is_enabled(&self) -> bool {
+        self.watchers.load(Ordering::Relaxed) > 0
+    }
+
+    fn captured(&self) -> MutexGuard<'_, CapturedMessages> {
+        self.captured.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts recording for a reader.
+    pub fn add_watcher(&self) {
+        self.watchers.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Ends recording for a reader. The last one deletes what was recorded.
+    pub fn remove_watcher(&self) {
+        if self.watchers.fetch_sub(1, Ordering::Relaxed) == 1 {
+            self.queues.write().unwrap_or_else(PoisonError::into_inner).clear();
+            *self.captured() = CapturedMessages::default();
+        }
+    }
+
+    fn push(&self, broker: BrokerId, event: CaptureEvent) {
+        let queue = self.queues.read().unwrap_or_else(PoisonError::into_inner).get(&broker).cloned();
+        let queue = queue.unwrap_or_else(|| {
+            let mut queues = self.queues.write().unwrap_or_else(PoisonError::into_inner);
+            Arc::clone(queues.entry(broker).or_default())
+        });
+        queue.push(event);
+    }
+
+    /// A broker sends a message to another. Call only while [`WireRecorder::is_enabled`].
+    pub fn peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+        let body = match estimated_size(message) {
+            0..=BODY_BYTES_MAX_U64 => MessageBody::Peer(message.clone()),
+            size => MessageBody::Outline(MessageOutline::from_peer(message, size)),
+        };
+        let kind = CaptureKind::Sent(WireEnd::Broker(from), WireEnd::Broker(to), Box::new(body));
+        self.push(from, CaptureEvent { at, key: peer_key(from, to, message), kind });
+    }
+
+    /// A broker's message is lost.
+    pub fn peer_lost(&self, at: Instant, from: BrokerId, key: MessageKey, reason: &'static str) {
+        self.push(from, CaptureEvent { at, key, kind: CaptureKind::Lost(reason) });
+    }
+
+    /// A link holds a broker's message.
+    pub fn peer_held(&self, at: Instant, from: BrokerId, key: MessageKey) {
+        self.push(from, CaptureEvent { at, key, kind: CaptureKind::Held });
+    }
+
+    /// A broker receives a message of another one.
+    pub fn peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
+        self.push(to, CaptureEvent { at, key: peer_key(from, to, message), kind: CaptureKind::Arrived });
+    }
+
+    /// A broker receives a client's request, or it is lost.
+    pub fn record_request(
+        &self,
+        at: Instant,
+        broker: BrokerId,
+        connection: ConnectionId,
+        captured: CapturedRequest<'_>,
+        is_lost: bool,
+    ) {
+        let CapturedRequest { header, request } = captured;
+        let key = client_key(connection, header, MessageRole::Request);
+        let bytes = request_record_bytes(request);
+        let body = match bytes {
+            0..=BODY_BYTES_MAX => MessageBody::Request(header.clone(), request.clone()),
+            _ => MessageBody::Outline(MessageOutline::from_client(header, false, bytes)),
+        };
+        let kind = CaptureKind::Sent(client_end(connection, header), WireEnd::Broker(broker), Box::new(body));
+        self.push(broker, CaptureEvent { at, key, kind });
+        self.push(broker, CaptureEvent { at, key, kind: delivery_kind(is_lost) });
+    }
+
+    /// A broker answers a client, or its answer is lost.
+    pub fn record_response(
+        &self,
+        at: Instant,
+        broker: BrokerId,
+        connection: ConnectionId,
+        captured: CapturedResponse<'_>,
+        is_lost: bool,
+    ) {
+        let CapturedResponse { header, response } = captured;
+        let key = client_key(connection, header, MessageRole::Response);
+        let bytes = response_record_bytes(response);
+        let body = match bytes {
+            0..=BODY_BYTES_MAX => MessageBody::Response(header.clone(), response.clone()),
+            _ => MessageBody::Outline(MessageOutline::from_client(header, true, bytes)),
+        };
+        let kind = CaptureKind::Sent(WireEnd::Broker(broker), client_end(connection, header), Box::new(body));
+        self.push(broker, CaptureEvent { at, key, kind });
+        self.push(broker, CaptureEvent { at, key, kind: delivery_kind(is_lost) });
+    }
+
+    /// The captured messages that a reader requests. `running` are the brokers that can still receive some.
+    pub fn view(&self, request: &WireRequest, now: Instant, is_paused: bool, running: &BTreeSet<BrokerId>) -> WireView {
+        let queues: Vec<Arc<CaptureQueue>> =
+            self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
+        let mut captured = self.captured();
+        let mut events = std::mem::take(&mut captured.early);
+        let known = events.len();
+        for queue in &queues {
+            captured.lost += queue.lost.swap(0, Ordering::Relaxed);
+            events.append(&mut drain_queue(queue).into());
+        }
+        let mut numbered: Vec<(bool, CaptureEvent)> =
+            events.into_iter().enumerate().map(|(number, event)| (number < known, event)).collect();
+        // A message is sent before it arrives.
+        numbered.sort_by_key(|(_, event)| (event.at, !matches!(event.kind, CaptureKind::Sent(..))));
+        for (is_old, event) in numbered {
+            if let Some(early) = captured.apply(event).filter(|_| !is_old) {
+                captured.early.push(early);
+            }
+        }
+        captured.ring.drop_in_flight(now, |to| matches!(to, WireEnd::Broker(id) if !running.contains(id)));
+        let mut view = captured.ring.view(request, is_paused);
+        (view.at_us, view.lost) = (now.0 / 1_000, captured.lost);
+        view
+    }
+}
+
+const BODY_BYTES_MAX_U64: u64 = BODY_BYTES_MAX as u64;
+
+/// Takes all notes of a queue.
+fn drain_queue(queue: &CaptureQueue) -> VecDeque<CaptureEvent> {
+    let empty = VecDeque::with_capacity(QUEUE_MAX);
+    std::mem::replace(&mut *queue.events.lock().unwrap_or_else(PoisonError::into_inner), empty)
+}
+
+impl CapturedMessages {
+    /// Takes in a note, or returns it if its message is not known.
+    fn apply(&mut self, event: CaptureEvent) -> Option<CaptureEvent> {
+        let CaptureEvent { at, key, kind } = event;
+        let is_known = match kind {
+            CaptureKind::Sent(from, to, body) => {
+                self.ring.record_sent(at, key, from, to, *body);
+                return None;
+            }
+            CaptureKind::Held => self.ring.record_held(key),
+            CaptureKind::Arrived => self.ring.record_delivered(key, at),
+            CaptureKind::Lost(reason) => self.ring.record_dropped(key, at, reason),
+        };
+        (!is_known).then_some(CaptureEvent { at, key, kind })
+    }
+}
+
+/// A client's request with its header.
+#[derive(Clone, Copy)]
+pub struct CapturedRequest<'a> {
+    pub header: &'a RequestHeader,
+    pub request: &'a Request,
+}
+
+#[derive(Clone, Copy)]
+pub struct CapturedResponse<'a> {
+    /// The header of its request.
+    pub header: &'a RequestHeader,
+    /// Its body.
+    pub response: &'a Response,
+}
+
+/// Names a message between brokers.
+pub fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> MessageKey {
+    let direction =
+        if matches!(message.body, PeerBody::Response(_)) { MessageRole::Response } else { MessageRole::Request };
+    MessageKey::Peer(from, to, message.correlation_id, direction)
+}
+
+fn client_key(connection: ConnectionId, header: &RequestHeader, direction: MessageRole) -> MessageKey {
+    MessageKey::Client(connection, u64::from(header.correlation_id.cast_unsigned()), direction)
+}
+
+fn client_end(connection: ConnectionId, header: &RequestHeader) -> WireEnd {
+    WireEnd::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
+        Some(name) => name.into(),
+        None => format!("client {}", connection.0).into(),
+    })
+}
+
+fn delivery_kind(is_lost: bool) -> CaptureKind {
+    if is_lost { CaptureKind::Lost("dropped") } else { CaptureKind::Arrived }
+}
+
+fn request_record_bytes(request: &Request) -> usize {
+    let Request::Produce(produce) = request else { return 0 };
+    let partitions = produce.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    partitions.filter_map(|partition| partition.records.as_ref()).map(bytes::Bytes::len).sum()
+}
+
+fn response_record_bytes(response: &Response) -> usize {
+    let Response::Fetch(fetch) = response else { return 0 };
+    let partitions = fetch.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.flat_map(|partition| &partition.records).map(Batch::size).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
+
+    fn message(number: u64) -> PeerMessage {
+        let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) });
+        PeerMessage { correlation_id: number, cause: None, body: PeerBody::Request(request) }
+    }
+
+    fn wire_view(recorder: &WireRecorder, running: &[i32]) -> WireView {
+        let running = running.iter().map(|id| BrokerId(*id)).collect();
+        recorder.view(&WireRequest::default(), Instant::from_millis(5_000), false, &running)
+    }
+
+    #[test]
+    fn arrivals_match_their_sends_whichever_queue_is_drained_first() {
+        let recorder = WireRecorder::default();
+        recorder.add_watcher();
+        let (one, two) = (BrokerId(1), BrokerId(2));
+        recorder.peer_arrived(Instant::from_millis(2), one, two, &message(7));
+        assert!(wire_view(&recorder, &[1, 2]).messages.is_empty());
+        recorder.peer_sent(Instant::from_millis(1), one, two, &message(7));
+        recorder.peer_sent(Instant::from_millis(3), one, two, &message(8));
+        let view = wire_view(&recorder, &[1, 2]);
+        let states: Vec<_> = view.messages.iter().map(|message| message.state.is_in_flight()).collect();
+        assert_eq!((states, view.lost), (vec![false, true], 0));
+        // The receiver has ended.
+        let view = wire_view(&recorder, &[1]);
+        assert!(view.messages.iter().all(|message| !message.state.is_in_flight()));
+        recorder.remove_watcher();
+        assert!(!recorder.is_enabled() && wire_view(&recorder, &[1, 2]).messages.is_empty());
+    }
+
+    #[test]
+    fn a_full_queue_drops_and_counts_its_oldest_events() {
+        let recorder = WireRecorder::default();
+        recorder.add_watcher();
+        let count = QUEUE_MAX as u64 + 20;
+        for number in 0..count {
+            recorder.peer_sent(Instant::from_millis(number), BrokerId(1), BrokerId(2), &message(number));
+        }
+        let view = wire_view(&recorder, &[1, 2]);
+        assert_eq!(view.lost, 20);
+        assert_eq!(view.messages.last().map(|message| message.correlation_id), Some(count - 1));
+    }
+}

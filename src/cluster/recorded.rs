@@ -1,0 +1,107 @@
+//! A recording as a host, on which no command works.
+//!
+//! Invariants: a view of any time is the same as in the console that was recorded. The recorded cluster is never
+//! contacted.
+//!
+//! Not here: the file format (`observation::file`), and going back in time (`tui`).
+
+use kafkarium_command::{Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, command_docs, complete};
+use kafkarium_observer::observation::Observer;
+use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::recorder::Recorder;
+use kafkarium_observer::view::{
+    Capabilities, ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, PredictedEffect, ReadRequest,
+    TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+};
+use std::sync::Arc;
+
+/// The reply to a command that changes something.
+const READ_ONLY_ERROR: &str = "this is a recording, which is read-only";
+
+/// The console's read-only backend for a recording.
+pub struct RecordingBackend {
+    recorder: Recorder,
+    /// The last moment, with everything that happened until then.
+    present: Observer,
+    commands: Vec<CommandDoc>,
+    last_id: u64,
+    replies: Vec<CommandReply>,
+}
+
+impl RecordingBackend {
+    /// Shows a recording; `name` says where it is from.
+    pub fn open(recording: Recording, name: &str) -> RecordingBackend {
+        let (recorder, mut present) = recording.open();
+        present.reopen(name, Capabilities { recall: true, ..Capabilities::default() });
+        // Commands of the console itself need no cluster.
+        let commands = command_docs().into_iter().filter(|doc| Command::is_console_verb(&doc.name));
+        RecordingBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
+    }
+
+    fn reject(&mut self, line: &str) -> CommandId {
+        self.last_id += 1;
+        let (id, reason) = (CommandId(self.last_id), READ_ONLY_ERROR.to_owned());
+        let outcome = CommandOutcome::Failed { reason, next: String::new() };
+        self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
+        id
+    }
+}
+
+impl ConsoleBackend for RecordingBackend {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.present, request, at_ms));
+        let mut view = past.unwrap_or_else(|| {
+            let recorded = self.recorder.range_until_now();
+            ClusterView { recorded, clock: ClockMode::Paused { stale_ms: None }, ..self.present.view(request) }
+        });
+        // A view has those of its own time.
+        view.host = self.present.host_info();
+        Arc::new(view)
+    }
+
+    fn changed(&mut self) -> ViewChange {
+        self.present.change_since_view()
+    }
+
+    fn submit(&mut self, line: &str) -> CommandId {
+        self.reject(line)
+    }
+
+    fn replies(&mut self) -> Vec<CommandReply> {
+        std::mem::take(&mut self.replies)
+    }
+
+    fn predict_effect(&self, _line: &str) -> Option<PredictedEffect> {
+        None
+    }
+
+    fn undo_of(&self, _line: &str) -> Option<String> {
+        None
+    }
+
+    fn complete(&self, line: &str) -> Completion {
+        complete(line, &self.present)
+    }
+
+    fn commands(&self) -> &[CommandDoc] {
+        &self.commands
+    }
+
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        self.present.topic_summaries(containing, limit)
+    }
+
+    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+        self.reject(&format!("produce {}", draft.topic))
+    }
+
+    fn open_reader(&mut self, _request: &ReadRequest) -> TailId {
+        TailId(0)
+    }
+
+    fn poll_tail(&mut self, _tail: TailId, _limit: usize) -> TailBatch {
+        TailBatch { problem: "a recording has no records".to_owned(), ..TailBatch::default() }
+    }
+
+    fn close_tail(&mut self, _tail: TailId) {}
+}

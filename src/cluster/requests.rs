@@ -1,0 +1,158 @@
+//! The console's requests to brokers on sockets: commands, reading and writing records, and queries that repeat while
+//! their result is shown. Hosted and attached clusters share this code.
+//!
+//! Invariants: no call waits for a broker: slow requests have a thread of their own, or use the workload's runtime.
+//! Reading ends when this value is dropped.
+//!
+//! Not here: commands (each host's `execute`), and the view (`observation`).
+
+use kafkarium_command::{CommandExecutor, CommandOutcome, ProduceDraft, Reply, run_line};
+use kafkarium_observer::view::{CommandId, CommandReply, ReadRequest, SqlState, TailId};
+use kafkarium_sql::repeating_query::RepeatingQuery;
+use kafkarium_sql::system_tables::EventSource;
+use kafkarium_workload::Workload;
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::Builder;
+use std::time::Duration;
+
+/// Commands that only a simulated cluster can execute. A console of brokers on sockets does not offer them.
+pub(super) const SIM_ONLY_COMMANDS: [&str; 7] =
+    ["step", "rewind", "branch", "message deliver", "message drop", "message delay", "break"];
+
+/// Answers, from any thread.
+#[derive(Debug)]
+struct ReplyChannel<T>(Sender<T>, Receiver<T>);
+
+impl<T> Default for ReplyChannel<T> {
+    fn default() -> ReplyChannel<T> {
+        let (sender, receiver) = channel();
+        ReplyChannel(sender, receiver)
+    }
+}
+
+/// The commands, record readers and SQL query that a console has running against brokers on sockets.
+#[derive(Debug, Default)]
+pub(super) struct ConsoleRequests {
+    last_id: u64,
+    replies: ReplyChannel<CommandReply>,
+    /// The reply that ended [`ConsoleRequests::await_reply`].
+    awaited: Option<CommandReply>,
+    /// Readers that are open.
+    tails: Vec<TailId>,
+    /// Answers to lines that the console runs by itself.
+    background_replies: ReplyChannel<(String, Reply)>,
+    sql_query: Option<RepeatingQuery>,
+}
+
+impl ConsoleRequests {
+    fn next_id(&mut self) -> CommandId {
+        self.last_id += 1;
+        CommandId(self.last_id)
+    }
+
+    /// Answers a line at once.
+    pub(super) fn reply_now(&mut self, line: &str, outcome: CommandOutcome) -> CommandId {
+        let id = self.next_id();
+        drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
+        id
+    }
+
+    /// Runs some work on a thread of its own, and answers a line with its result.
+    pub(super) fn spawn_command(
+        &mut self,
+        line: &str,
+        work: impl FnOnce() -> CommandOutcome + Send + 'static,
+    ) -> CommandId {
+        let (id, sender, owned_line) = (self.next_id(), self.replies.0.clone(), line.to_owned());
+        let thread = Builder::new().name("command".to_owned()).spawn(move || {
+            let outcome = work();
+            // The console may be gone.
+            drop(sender.send(CommandReply { id, line: owned_line, outcome }));
+        });
+        if let Err(error) = thread {
+            let outcome = CommandOutcome::Failed { reason: error.to_string(), next: String::new() };
+            drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
+        }
+        id
+    }
+
+    /// Writes records; `error`: why that is not allowed.
+    pub(super) fn produce(&mut self, workload: &Workload, draft: &ProduceDraft, error: Option<String>) -> CommandId {
+        let line = format!("produce {}", draft.topic);
+        if let Some(reason) = error {
+            return self.reply_now(&line, CommandOutcome::Failed { reason, next: String::new() });
+        }
+        let (id, sender) = (self.next_id(), self.replies.0.clone());
+        workload.send(draft, move |sent| {
+            let outcome = match sent {
+                Ok(summary) => CommandOutcome::Done { summary, output: Vec::new() },
+                Err(reason) => CommandOutcome::Failed { reason, next: String::new() },
+            };
+            drop(sender.send(CommandReply { id, line, outcome }));
+        });
+        id
+    }
+
+    /// The answers since the last call.
+    pub(super) fn replies(&mut self) -> Vec<CommandReply> {
+        self.awaited.take().into_iter().chain(self.replies.1.try_iter()).collect()
+    }
+
+    /// Waits until something is answered, for `limit` at most.
+    pub(super) fn await_reply(&mut self, limit: Duration) {
+        if self.awaited.is_none() {
+            self.awaited = self.replies.1.recv_timeout(limit).ok();
+        }
+    }
+
+    /// Starts reading records.
+    pub(super) fn open_reader(&mut self, workload: &Workload, request: &ReadRequest) -> TailId {
+        let id = workload.open_reader(request);
+        self.tails.push(id);
+        id
+    }
+
+    /// Ends a reader.
+    pub(super) fn close_tail(&mut self, workload: &Workload, tail: TailId) {
+        workload.close_tail(tail);
+        self.tails.retain(|open| *open != tail);
+    }
+
+    /// Ends all readers: the console is gone.
+    pub(super) fn close(&mut self, workload: &Workload) {
+        std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
+    }
+
+    /// Runs a line that the user has not typed. [`ConsoleRequests::tapped`] returns its answer.
+    pub(super) fn run_in_background(&self, line: &str, cluster: impl CommandExecutor + 'static) {
+        let (sender, owned_line) = (self.background_replies.0.clone(), line.to_owned());
+        let work = move || {
+            let reply = run_line(&owned_line, &cluster);
+            drop(sender.send((owned_line, reply)));
+        };
+        if let Err(error) = Builder::new().name("question".to_owned()).spawn(work) {
+            drop(self.background_replies.0.send((line.to_owned(), Reply::failed(error.to_string()))));
+        }
+    }
+
+    /// The oldest answer to such a line that was not returned yet, with its line.
+    pub(super) fn take_background_reply(&self) -> Option<(String, Reply)> {
+        self.background_replies.1.try_recv().ok()
+    }
+
+    /// Repeats an SQL query, with at least `interval` between two results. `None` ends it.
+    pub(super) fn set_sql_query(
+        &mut self,
+        workload: &Workload,
+        query: Option<&str>,
+        interval: Duration,
+        witness: EventSource,
+    ) {
+        self.sql_query = query.map(|query| RepeatingQuery::start(workload, query, interval, witness));
+    }
+
+    /// The state of that query.
+    pub(super) fn sql_state(&self) -> Option<SqlState> {
+        self.sql_query.as_ref().map(RepeatingQuery::state)
+    }
+}

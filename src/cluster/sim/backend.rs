@@ -1,0 +1,260 @@
+//! [`SimBackend`]: the console's access to a simulated cluster, and the thread that advances its time.
+//!
+//! Invariants: one thread advances time and executes commands, in their order. A view waits for one of its rounds at
+//! most. A run that panics stops, and [`SimBackend::panic_watch`] returns the reason.
+//!
+//! Not here: how much virtual time passes, and the view (`interactive`).
+
+use crate::sim::interactive::InteractiveSim;
+use kafkarium_command::{Command, CommandDoc, CommandExecutor, Completion, ProduceDraft, Reply, command_docs};
+use kafkarium_engine::panics::caught;
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
+use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::view::{
+    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, ReadRequest, TailBatch,
+    TailId, TopicSummary, ViewChange, ViewRequest,
+};
+use std::any::Any;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The longest real time between two rounds while time passes.
+const MAX_SLEEP: Duration = Duration::from_millis(10);
+/// How long other threads can use the stage between two rounds while time is behind.
+const MIN_SLEEP: Duration = Duration::from_micros(300);
+/// The most real time that counts in one round: after a stall the simulation does not catch up.
+const MAX_CATCH_UP: Duration = Duration::from_millis(200);
+/// The reply to commands after the run has panicked.
+const PANICKED_ERROR: &str =
+    "the simulated run panicked: leave the console, and kafkarium prints the command that repeats the run";
+/// The reply to a request for a recording.
+const NO_RECORDING_ERROR: &str = "a simulated world needs no recording: `kafkarium replay SEED` shows it again";
+/// The longest wait while time is paused.
+const PAUSED_SLEEP: Duration = Duration::from_secs(1);
+
+struct SharedSim {
+    sim: Mutex<InteractiveSim>,
+    woken: Condvar,
+    is_stopped: AtomicBool,
+    panic_message: Mutex<Option<String>>,
+}
+
+impl SharedSim {
+    fn sim(&self) -> MutexGuard<'_, InteractiveSim> {
+        // A run that panicked can still be viewed: its user wants to see it.
+        self.sim.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SharedSim {
+    /// Calls `act` with the simulation; `None` if it panics, or the run has panicked before.
+    fn with_sim<T>(&self, act: impl FnOnce(&mut InteractiveSim) -> T) -> Option<T> {
+        if self.has_panicked() {
+            return None;
+        }
+        let mut sim = self.sim();
+        caught(|| act(&mut sim)).map_err(|panic| self.record_panic(&*panic)).ok()
+    }
+
+    fn has_panicked(&self) -> bool {
+        self.panic_message.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
+    fn record_panic(&self, panic: &(dyn Any + Send)) {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it panicked");
+        self.panic_message.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_with(|| text.to_owned());
+    }
+}
+
+/// Whether the run panicked, also after the console has ended.
+#[derive(Clone)]
+pub struct PanicWatch(Arc<SharedSim>);
+
+impl PanicWatch {
+    /// The message of the run's panic, if it panicked.
+    pub fn message(&self) -> Option<String> {
+        self.0.panic_message.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+/// The console's backend for a simulated cluster, with the thread that advances its time.
+pub struct SimBackend {
+    shared: Arc<SharedSim>,
+    commands: Vec<CommandDoc>,
+}
+
+impl SimBackend {
+    /// Starts the thread that advances time.
+    ///
+    /// # Errors
+    /// If the thread cannot be started.
+    pub fn open(sim: InteractiveSim) -> std::io::Result<SimBackend> {
+        let shared = Arc::new(SharedSim {
+            sim: Mutex::new(sim),
+            woken: Condvar::new(),
+            is_stopped: AtomicBool::new(false),
+            panic_message: Mutex::new(None),
+        });
+        let theirs = Arc::clone(&shared);
+        std::thread::Builder::new().name("world".to_owned()).spawn(move || clock_loop(&theirs))?;
+        Ok(SimBackend { shared, commands: command_docs() })
+    }
+
+    /// Access to the same cluster for other programs.
+    pub fn api(&self) -> Arc<dyn ClusterApi> {
+        Arc::new(SimApi(Arc::clone(&self.shared)))
+    }
+
+    /// Reports later whether the run panicked.
+    pub fn panic_watch(&self) -> PanicWatch {
+        PanicWatch(Arc::clone(&self.shared))
+    }
+}
+
+struct SimApi(Arc<SharedSim>);
+
+impl CommandExecutor for SimApi {
+    fn execute(&self, command: Command) -> Reply {
+        let reply = self.0.with_sim(|sim| sim.execute(command));
+        self.0.woken.notify_all();
+        reply.unwrap_or_else(|| Reply::failed(PANICKED_ERROR))
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        Err(NO_RECORDING_ERROR.to_owned())
+    }
+}
+
+impl ClusterApi for SimApi {
+    fn report(&self, scope: &ReportScope) -> ClusterReport {
+        self.0.sim().report(scope)
+    }
+
+    fn events_after(&self, after: u64, _timeout: Duration) -> EventPage {
+        self.0.sim().events_after(after)
+    }
+
+    fn set_http_url(&self, url: &str) {
+        self.0.sim().set_http_url(url);
+    }
+
+    fn check_ready(&self) -> Result<(), String> {
+        if self.0.has_panicked() { Err(PANICKED_ERROR.to_owned()) } else { Ok(()) }
+    }
+}
+
+impl Drop for SimBackend {
+    fn drop(&mut self) {
+        self.shared.is_stopped.store(true, Ordering::Relaxed);
+        self.shared.woken.notify_all();
+    }
+}
+
+/// Advances time until the port is dropped or the run panics.
+fn clock_loop(shared: &SharedSim) {
+    let mut last = Instant::now();
+    let mut sim = shared.sim();
+    while !shared.is_stopped.load(Ordering::Relaxed) {
+        let now = Instant::now();
+        let real = now.saturating_duration_since(last).min(MAX_CATCH_UP);
+        last = now;
+        if shared.has_panicked() {
+            return;
+        }
+        let is_behind = match caught(|| sim.advance(real)) {
+            Ok(is_behind) => is_behind,
+            Err(panic) => return shared.record_panic(&*panic),
+        };
+        let sleep = match (is_behind, sim.time_to_next_event()) {
+            (true, _) => MIN_SLEEP,
+            (false, Some(sleep)) => sleep.clamp(MIN_SLEEP, MAX_SLEEP),
+            (false, None) => PAUSED_SLEEP,
+        };
+        sim = shared.woken.wait_timeout(sim, sleep).unwrap_or_else(PoisonError::into_inner).0;
+        if sleep == PAUSED_SLEEP {
+            // Time was paused: this real time does not count.
+            last = Instant::now();
+        }
+    }
+}
+
+impl ConsoleBackend for SimBackend {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        self.shared.sim().view(request)
+    }
+
+    fn changed(&mut self) -> ViewChange {
+        self.shared.sim().changed()
+    }
+
+    fn submit(&mut self, line: &str) -> CommandId {
+        let id = self.shared.with_sim(|sim| sim.submit(line));
+        self.shared.woken.notify_all();
+        id.unwrap_or_else(|| self.shared.sim().reject(line, PANICKED_ERROR))
+    }
+
+    fn replies(&mut self) -> Vec<CommandReply> {
+        self.shared.sim().replies()
+    }
+
+    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+        self.shared.sim().predict_effect(line)
+    }
+
+    fn undo_of(&self, line: &str) -> Option<String> {
+        self.shared.sim().undo_of(line)
+    }
+
+    fn complete(&self, line: &str) -> Completion {
+        self.shared.sim().complete(line)
+    }
+
+    fn command_history(&self) -> Result<CommandHistory, String> {
+        self.shared.sim().command_history()
+    }
+
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        Err(NO_RECORDING_ERROR.to_owned())
+    }
+
+    fn commands(&self) -> &[CommandDoc] {
+        &self.commands
+    }
+
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        self.shared.sim().topics(containing, limit)
+    }
+
+    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+        let id = self.shared.with_sim(|sim| sim.produce(draft));
+        id.unwrap_or_else(|| self.shared.sim().reject("produce", PANICKED_ERROR))
+    }
+
+    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+        self.shared.sim().open_reader(request)
+    }
+
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+        self.shared.sim().poll_tail(tail, limit)
+    }
+
+    fn close_tail(&mut self, tail: TailId) {
+        self.shared.sim().close_tail(tail);
+    }
+
+    fn send_query(&mut self, line: &str) {
+        self.shared.sim().send_query(line);
+    }
+
+    fn poll_query(&mut self) -> Option<(String, Reply)> {
+        self.shared.sim().poll_query()
+    }
+
+    fn lesson_action(&mut self, action: LessonAction) {
+        // After a panic nothing is left to do.
+        let _ = self.shared.with_sim(|sim| sim.lesson_action(action));
+        self.shared.woken.notify_all();
+    }
+}

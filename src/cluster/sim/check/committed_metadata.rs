@@ -1,0 +1,39 @@
+//! The committed decisions of the controller, from the broker that has applied most of the metadata, for the rules
+//! about ISR, ELR and leaders. (A controller that is cut off can still act as one for a while.)
+
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::sync::Arc;
+
+/// The newest metadata that any broker has applied.
+#[derive(Debug, Clone, Default)]
+pub struct CommittedMetadata {
+    image: Arc<MetadataImage>,
+}
+
+impl CommittedMetadata {
+    /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata before.
+    pub(super) fn update(&mut self, world: &World, outcome: &StepOutcome) -> Option<Arc<MetadataImage>> {
+        let running = || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.image());
+        let image = outcome.last_metadata.as_ref().or_else(running)?;
+        if image.end_offset <= self.image.end_offset {
+            return None;
+        }
+        Some(std::mem::replace(&mut self.image, Arc::clone(image)))
+    }
+
+    pub fn image(&self) -> &MetadataImage {
+        &self.image
+    }
+
+    pub fn partition(&self, id: PartitionId) -> Option<&PartitionState> {
+        self.image.partition(id)
+    }
+
+    /// Whether a broker is in the ISR or the ELR of a partition: it may be made the leader.
+    pub fn may_lead(&self, id: PartitionId, broker: BrokerId) -> bool {
+        self.partition(id).is_some_and(|state| state.isr.contains(&broker) || state.elr.contains(&broker))
+    }
+}

@@ -1,0 +1,29 @@
+//! ConsistentRead: a consumer gets only committed records, at the offsets at which they were committed, from leaders
+//! and followers (KIP-392). Compacted batches are not compared.
+
+use crate::sim::check::{CommitHistory, Violation};
+use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+
+pub(in crate::sim) fn check(
+    history: &CommitHistory,
+    broker: BrokerId,
+    partition: PartitionId,
+    reply: &FetchReply,
+) -> Result<(), Violation> {
+    if history.is_compacted(partition) {
+        return Ok(());
+    }
+    let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
+    for batch in partitions.flat_map(|data| &data.records) {
+        let header = &batch.header;
+        if !history.batch_at(partition, header.base_offset).is_some_and(|committed| committed.matches(header)) {
+            let what = format!(
+                "broker {broker} shows the batch at {} of epoch {} in {partition}, which is not what was committed there",
+                header.base_offset, header.leader_epoch
+            );
+            return Err(Violation { rule: "ConsistentRead", what });
+        }
+    }
+    Ok(())
+}

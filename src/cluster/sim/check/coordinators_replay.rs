@@ -1,0 +1,139 @@
+//! ReplayEqualsLive for coordinators: the groups and committed offsets in memory equal those in the partition of
+//! `__consumer_offsets`, and the transactions those in `__transaction_state`. Checked after a coordinator has loaded,
+//! from time to time, and when the cluster is idle (redpanda#31483).
+
+use crate::sim::check::Violation;
+use crate::sim::world::disk::DiskLog;
+use crate::sim::world::{SimNode, StepOutcome, World};
+use bytes::Bytes;
+use kafkarium_engine::group::image::{GroupShardImage, ImageChange};
+use kafkarium_engine::group::record::GroupRecord;
+use kafkarium_engine::log::is_commit_marker;
+use kafkarium_engine::observe::{EventKind, GroupEvent, TransactionEvent};
+use kafkarium_engine::time::Instant;
+use kafkarium_engine::txn::record::TransactionRecord;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::records;
+use std::collections::BTreeMap;
+
+const RULE: &str = "ReplayEqualsLive";
+/// Milliseconds between two checks of running coordinators, and what each batch of the longest log adds to them.
+const CHECK_INTERVAL_MS: u64 = 4_000;
+const DELAY_PER_BATCH_MS: u64 = 4;
+
+/// Checks that the in-memory state of group and transaction coordinators equals a replay of their logs.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct CoordinatorsReplay {
+    next_check: Option<Instant>,
+}
+
+impl CoordinatorsReplay {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        if self.next_check.is_none_or(|at| at <= world.now) {
+            let batches = check_all(world)?;
+            self.next_check = Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
+            return Ok(());
+        }
+        let has_loaded = |kind: &EventKind| {
+            matches!(
+                kind,
+                EventKind::Group(GroupEvent::CoordinatorLoaded { .. })
+                    | EventKind::Transaction(TransactionEvent::CoordinatorLoaded { .. })
+            )
+        };
+        match outcome.stepped {
+            Some(id) if outcome.events.iter().any(|event| has_loaded(&event.kind)) => {
+                check_broker(id, &world.nodes[&id]).map(|_| ())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Checks all coordinators on all brokers. Returns the length of their longest log in batches.
+pub(super) fn check_all(world: &World) -> Result<u64, Violation> {
+    world.nodes.iter().try_fold(0, |longest, (id, node)| Ok(longest.max(check_broker(*id, node)?)))
+}
+
+fn check_broker(id: BrokerId, node: &SimNode) -> Result<u64, Violation> {
+    let Some(broker) = &node.broker else { return Ok(0) };
+    let mut longest = 0;
+    for shard in broker.groups().shards().filter(|shard| shard.is_active()) {
+        let Some(log) = node.disk.log_of(shard.id()) else { continue };
+        longest = longest.max(log.batches.len());
+        let replayed = replay_groups(log);
+        if *shard.appended() != replayed {
+            let what = describe_difference(shard.appended(), &replayed);
+            return Err(violation(id, log, shard.id().partition, &what));
+        }
+    }
+    for shard in broker.transactions().shards().filter(|shard| shard.is_active()) {
+        let Some(log) = node.disk.log_of(shard.id()) else { continue };
+        let live: BTreeMap<String, Bytes> = shard
+            .appended()
+            .filter_map(|(id, state)| {
+                let record = TransactionRecord { id: id.clone(), value: Some(state.clone()) };
+                Some((id.to_string(), record.value()?))
+            })
+            .collect();
+        longest = longest.max(log.batches.len());
+        let replayed = replay_transactions(log);
+        let differs = |id: &&String| live.get(*id) != replayed.get(*id);
+        if let Some(name) = live.keys().chain(replayed.keys()).find(differs) {
+            return Err(violation(id, log, shard.id().partition, &format!("the state of {name}")));
+        }
+    }
+    Ok(u64::try_from(longest).unwrap_or(u64::MAX))
+}
+
+fn violation(id: BrokerId, log: &DiskLog, partition: i32, what: &str) -> Violation {
+    let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
+    Violation { rule: RULE, what }
+}
+
+/// The state that a log of `__consumer_offsets` produces.
+fn replay_groups(log: &DiskLog) -> GroupShardImage {
+    let mut image = GroupShardImage::default();
+    for batch in log.batches.iter() {
+        let producer_id = batch.header.producer_id;
+        if batch.header.is_control() {
+            if let Some(commits) = is_commit_marker(batch) {
+                image.apply_change(&ImageChange::TransactionEnded { producer_id, commits });
+            }
+            continue;
+        }
+        let decoded = records::decode(batch).unwrap_or_default().into_iter();
+        let read = decoded.filter_map(|record| GroupRecord::read(&record.key?, record.value.as_deref()).ok()?);
+        let read: Vec<GroupRecord> = read.collect();
+        image.apply_change(&if batch.header.is_transactional() {
+            ImageChange::InTransaction { producer_id, end: batch.header.next_offset(), records: read }
+        } else {
+            ImageChange::Plain(read)
+        });
+    }
+    image
+}
+
+/// The last state of each transactional id in a log of `__transaction_state`.
+fn replay_transactions(log: &DiskLog) -> BTreeMap<String, Bytes> {
+    let mut states = BTreeMap::new();
+    for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
+        for record in records::decode(batch).unwrap_or_default() {
+            let Some(key) = record.key else { continue };
+            let Ok(Some(read)) = TransactionRecord::read(&key, record.value.as_deref()) else { continue };
+            match read.value() {
+                Some(value) => states.insert(read.id.to_string(), value),
+                None => states.remove(&*read.id),
+            };
+        }
+    }
+    states
+}
+
+fn describe_difference(live: &GroupShardImage, replayed: &GroupShardImage) -> String {
+    let names = live.groups().chain(replayed.groups()).map(|(name, _)| name);
+    match names.into_iter().find(|name| live.group(name) != replayed.group(name)) {
+        Some(name) => format!("group {name}: {:?} and {:?}", live.group(name), replayed.group(name)),
+        None => "offsets of open transactions".to_owned(),
+    }
+}

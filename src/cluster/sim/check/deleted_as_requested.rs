@@ -1,0 +1,68 @@
+//! DeletedAsAsked: the log start offset rises only after DeleteRecords or by a topic's retention, and never beyond the
+//! high watermark; a topic disappears only if a client deleted it. The simulated operator remembers its requests. Not
+//! checked after commands of a user.
+//!
+//! Not here: whether deleted records stay deleted. A broker that was down can become the leader as the last one with
+//! all records, and then they are back, as in Kafka, whose leader waits only for live replicas (KIP-107).
+
+use crate::sim::check::{CommitHistory, Violation};
+use crate::sim::clients::{SimClient, SimOperator};
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+
+const RULE: &str = "DeletedAsAsked";
+
+pub(super) fn check(history: &CommitHistory, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    let Some(id) = outcome.stepped else { return Ok(()) };
+    for event in &outcome.events {
+        match event.kind {
+            EventKind::LogStartMoved { partition, .. } | EventKind::BecameLeader { partition, .. } => {
+                check_start_offset(history, world, id, partition)?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// All replicas of all partitions.
+pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), Violation> {
+    let operator = find_operator(world);
+    let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image())) else { return Ok(()) };
+    for (partition, _) in history.partitions() {
+        for id in world.nodes.keys() {
+            check_start_offset(history, world, *id, *partition)?;
+        }
+        let is_there = image.partition(*partition).is_some();
+        if !is_there
+            && !history.names_of(partition.topic).any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
+        {
+            return Err(Violation { rule: RULE, what: format!("{partition} is gone, and its topic was not deleted") });
+        }
+    }
+    Ok(())
+}
+
+fn find_operator(world: &World) -> Option<&SimOperator> {
+    world.clients.values().find_map(SimClient::as_operator)
+}
+
+fn check_start_offset(
+    history: &CommitHistory,
+    world: &World,
+    id: BrokerId,
+    partition: PartitionId,
+) -> Result<(), Violation> {
+    let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
+    let requested =
+        find_operator(world).map_or(0, |operator| operator.max_start_offset(&log.topic, partition.partition));
+    let allowed = requested.min(history.end_offset(partition));
+    if log.start_offset <= allowed {
+        return Ok(());
+    }
+    let (topic, number, start) = (&log.topic, partition.partition, log.start_offset);
+    let what =
+        format!("{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed");
+    Err(Violation { rule: RULE, what })
+}

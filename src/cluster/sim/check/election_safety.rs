@@ -1,0 +1,61 @@
+//! ElectionSafety (`picture/rules/election_safety.rs`); and no voter of the quorum votes twice in an epoch, also after
+//! restarts (Raft §5.2).
+//!
+//! A vote counts when it is synced on the voter's disk, because only then the voter responds.
+
+use crate::sim::check::Violation;
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_observer::rules::election_safety::{EpochLeaders, RULE};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use std::collections::BTreeMap;
+
+/// Leaders and votes.
+#[derive(Debug, Clone, Default)]
+pub struct ElectionSafety {
+    leaders: EpochLeaders,
+    /// The candidate of each directory in each epoch.
+    votes: BTreeMap<(DirectoryId, i32), BrokerId>,
+    /// Unsynced votes, by voter.
+    unsynced_votes: BTreeMap<BrokerId, Vec<UnsyncedVote>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct UnsyncedVote {
+    epoch: i32,
+    candidate: BrokerId,
+    /// The number of its write.
+    step: u64,
+}
+
+impl ElectionSafety {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        let Some(broker) = outcome.stepped else { return Ok(()) };
+        for event in &outcome.events {
+            match event.kind {
+                EventKind::Started { .. } => _ = self.unsynced_votes.remove(&broker),
+                EventKind::Voted { epoch, candidate } => {
+                    let vote = UnsyncedVote { epoch, candidate, step: world.nodes[&broker].disk.last_step() };
+                    self.unsynced_votes.entry(broker).or_default().push(vote);
+                }
+                _ => self.leaders.check_event(broker, &event.kind)?,
+            }
+        }
+        self.count_votes(world, broker)
+    }
+
+    fn count_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), Violation> {
+        let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
+        let node = &world.nodes[&broker];
+        let persisted = node.disk.persisted();
+        let safe: Vec<UnsyncedVote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
+        for UnsyncedVote { epoch, candidate, .. } in safe {
+            let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
+            if first != candidate {
+                let what = format!("broker {broker} votes for {first} and for {candidate} in epoch {epoch}");
+                return Err(Violation { rule: RULE, what });
+            }
+        }
+        Ok(())
+    }
+}

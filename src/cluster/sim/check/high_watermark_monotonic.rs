@@ -1,0 +1,46 @@
+//! HighWatermarkMonotonic (`picture/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
+//! changes, and from time to time for all replicas of a broker.
+
+use crate::sim::check::Violation;
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::observe::{EventKind, SnapshotScope};
+use kafkarium_observer::rules::high_watermark_monotonic::{HighWatermarks, RULE, check_epoch_start, check_within_log};
+use kafkarium_protocol::ids::BrokerId;
+
+/// One step in so many checks all replicas of its broker.
+const FULL_CHECK_ONE_IN: u64 = 16;
+
+/// Checks that a leader's high watermark never falls and stays within its log.
+#[derive(Debug, Clone, Default)]
+pub struct HighWatermarkMonotonic {
+    known: HighWatermarks,
+    steps: u64,
+}
+
+impl HighWatermarkMonotonic {
+    pub(super) fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        let Some(id) = outcome.stepped else { return Ok(()) };
+        self.steps += 1;
+        if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
+            check_within_logs(world, id)?;
+        }
+        for event in &outcome.events {
+            check_epoch_start(id, &event.kind)?;
+            let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
+            self.known.check_leader(id, partition, leader_epoch, offset)?;
+            let end = world.nodes[&id].disk.log_of(partition).map_or(i64::MAX, |log| log.end_offset);
+            if offset > end {
+                let what =
+                    format!("{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}");
+                return Err(Violation { rule: RULE, what });
+            }
+        }
+        Ok(())
+    }
+}
+
+fn check_within_logs(world: &World, id: BrokerId) -> Result<(), Violation> {
+    let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
+    let replicas = broker.replicas().snapshot(&SnapshotScope::default());
+    replicas.iter().try_for_each(|replica| check_within_log(id, replica))
+}

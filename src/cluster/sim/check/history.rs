@@ -1,0 +1,213 @@
+//! The committed records as clients can know them: each batch from the moment when a leader's high watermark passed it.
+//! All other rules about records are checked against this history.
+//!
+//! If a user's command exceeds Kafka's contract, an unclean election or an election of the last known leader restarts
+//! the partition's history: missing records are then losses in the ledger, not a broken rule. The same holds if
+//! faults that were each allowed exceed the contract together: unclean stops of as many replicas as the minimum ISR
+//! can empty ISR and ELR (KIP-966), and Kafka then elects the last known leader (`PartitionChangeBuilder`).
+
+use crate::sim::check::Violation;
+use crate::sim::world::chunked_list::ChunkedList;
+use crate::sim::world::disk::DiskLog;
+use crate::sim::world::{SimNode, StepOutcome, World};
+use kafkarium_engine::controller::configs::min_insync_replicas;
+use kafkarium_engine::observe::{ElectionReason, EventKind};
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// A committed batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CommittedBatch {
+    /// Its header: the checksum covers the records.
+    pub header: BatchHeader,
+    /// The epoch of the leader whose high watermark passed it first.
+    pub committed_in: i32,
+}
+
+impl CommittedBatch {
+    /// Whether a batch on a disk is this one.
+    pub fn matches(&self, header: &BatchHeader) -> bool {
+        self.header.crc == header.crc
+            && self.header.base_offset == header.base_offset
+            && self.header.leader_epoch == header.leader_epoch
+    }
+}
+
+/// Batches that have just been committed.
+#[derive(Debug, Clone)]
+pub struct NewCommits {
+    pub partition: PartitionId,
+    pub leader: BrokerId,
+    /// Index of the first in the partition's history.
+    pub from: usize,
+}
+
+/// Every batch that was ever committed, by partition: the reference for all rules about records.
+#[derive(Debug, Clone, Default)]
+pub struct CommitHistory {
+    partitions: BTreeMap<PartitionId, ChunkedList<CommittedBatch>>,
+    /// The highest high watermark of each partition.
+    ends: BTreeMap<PartitionId, i64>,
+    /// Offsets that retention or a topic's deletion removed in the step that committed them: their batches are unknown.
+    skipped: Vec<(PartitionId, Range<i64>)>,
+    empty: ChunkedList<CommittedBatch>,
+    /// All topics that ever had a name and committed records.
+    topics: BTreeMap<String, BTreeSet<TopicId>>,
+    /// The leader epoch in which a partition's history restarted.
+    reset_epochs: BTreeMap<PartitionId, i32>,
+    /// Partitions that some replica has compacted.
+    compacted: BTreeSet<PartitionId>,
+    /// The replicas that have started after an unclean stop since their partition's last commit.
+    unclean: BTreeMap<PartitionId, BTreeSet<BrokerId>>,
+}
+
+impl CommitHistory {
+    /// A partition's committed batches, in order.
+    pub fn batches(&self, partition: PartitionId) -> &ChunkedList<CommittedBatch> {
+        self.partitions.get(&partition).unwrap_or(&self.empty)
+    }
+
+    /// The offset after a partition's last committed record.
+    pub fn end_offset(&self, partition: PartitionId) -> i64 {
+        self.ends.get(&partition).copied().unwrap_or(0)
+    }
+
+    /// All partitions with committed records.
+    pub fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<CommittedBatch>)> {
+        self.partitions.iter()
+    }
+
+    /// The ids of topics with committed records that have or had a name.
+    pub fn topics_named(&self, name: &str) -> impl Iterator<Item = TopicId> {
+        self.topics.get(name).into_iter().flatten().copied()
+    }
+
+    /// A topic's names; none if nothing was committed in it.
+    pub fn names_of(&self, topic: TopicId) -> impl Iterator<Item = &str> {
+        self.topics.iter().filter(move |(_, ids)| ids.contains(&topic)).map(|(name, _)| name.as_str())
+    }
+
+    /// The batch at an offset.
+    pub fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&CommittedBatch> {
+        let batches = self.batches(partition);
+        let index = batches.partition_point(|batch| batch.header.base_offset < base_offset);
+        batches.get(index).filter(|batch| batch.header.base_offset == base_offset)
+    }
+
+    /// Whether an offset of a topic with this name was committed and removed in one step.
+    pub fn is_skipped(&self, name: &str, partition: i32, offset: i64) -> bool {
+        // A topic without other committed batches has no known name.
+        let is_named = |topic| self.names_of(topic).next().is_none_or(|known| known == name);
+        self.skipped
+            .iter()
+            .any(|(id, offsets)| id.partition == partition && offsets.contains(&offset) && is_named(id.topic))
+    }
+
+    /// Whether a replica has compacted a partition. Its batches then differ from the committed ones, and
+    /// CompactionKeepsLast checks them.
+    pub fn is_compacted(&self, partition: PartitionId) -> bool {
+        self.compacted.contains(&partition)
+    }
+
+    /// Whether a log has a committed batch, or had it before compaction.
+    pub fn is_in_log(&self, partition: PartitionId, log: Option<&DiskLog>, batch: &CommittedBatch) -> bool {
+        let Some(log) = log else { return false };
+        let found = log.batches.get(log.position(batch.header.base_offset));
+        let is_past = || self.is_compacted(partition) && log.end_offset >= batch.header.next_offset();
+        found.is_some_and(|found| batch.matches(&found.header)) || is_past()
+    }
+
+    /// Whether any partition's history restarted: records acknowledged before can be missing.
+    pub fn was_reset(&self) -> bool {
+        !self.reset_epochs.is_empty()
+    }
+
+    fn reset_after_data_loss(&mut self, world: &World, outcome: &StepOutcome, stepped: BrokerId) {
+        for event in &outcome.events {
+            if matches!(event.kind, EventKind::Started { was_clean: false }) {
+                let disk = &world.nodes[&stepped].disk;
+                for partition in self.ends.keys().filter(|partition| disk.log_of(**partition).is_some()) {
+                    self.unclean.entry(*partition).or_default().insert(stepped);
+                }
+            }
+            let EventKind::LeaderElected { partition, leader, leader_epoch, reason } = event.kind else { continue };
+            let is_beyond_contract = match reason {
+                ElectionReason::Unclean => world.may_lose_records,
+                ElectionReason::LastKnownLeader => {
+                    world.may_lose_records
+                        || leader.is_some_and(|leader| self.has_too_many_unclean(world, stepped, partition, leader))
+                }
+                _ => false,
+            };
+            if is_beyond_contract {
+                self.partitions.remove(&partition);
+                self.ends.remove(&partition);
+                self.reset_epochs.insert(partition, leader_epoch);
+            }
+        }
+    }
+
+    /// Whether a new leader has lost committed records with its power, and as many replicas as the minimum ISR, at least
+    /// two, have stopped uncleanly beside a complete one that has not. A fault cannot know that this one is about to be
+    /// fenced. If all have stopped uncleanly, the controller has to avoid a damaged one.
+    fn has_too_many_unclean(&self, world: &World, controller: BrokerId, id: PartitionId, leader: BrokerId) -> bool {
+        let (node, controller) = (&world.nodes[&leader], &world.nodes[&controller]);
+        let has_lost =
+            node.power_losses > 0 && node.disk.log_of(id).is_some_and(|log| log.end_offset < self.end_offset(id));
+        let Some(image) = controller.broker.as_ref().map(|broker| broker.image()) else { return false };
+        let (Some(topic), Some(state)) = (image.topics.get(&id.topic), image.partition(id)) else { return false };
+        let needed = state.effective_min_isr(min_insync_replicas(image, &controller.config.cluster, &topic.name));
+        let Some(unclean) = self.unclean.get(&id) else { return false };
+        let is_complete =
+            |node: &SimNode| node.disk.log_of(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
+        let mut others = state.replicas.iter().filter(|replica| !unclean.contains(replica));
+        has_lost
+            && unclean.contains(&leader)
+            && unclean.len() >= needed.max(2)
+            && others.any(|replica| world.nodes.get(replica).is_some_and(is_complete))
+    }
+
+    /// Adds the batches that leaders' high watermarks passed.
+    pub(super) fn update(&mut self, world: &World, outcome: &StepOutcome) -> Result<Vec<NewCommits>, Violation> {
+        let mut new_commits = Vec::new();
+        let Some(leader) = outcome.stepped else { return Ok(new_commits) };
+        self.reset_after_data_loss(world, outcome, leader);
+        if let Some(node) = world.nodes.get(&leader) {
+            self.compacted.extend(node.disk.rewritten());
+        }
+        for event in &outcome.events {
+            let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
+            // A former leader may not know yet that it was replaced.
+            if self.reset_epochs.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {
+                continue;
+            }
+            let log = world.nodes[&leader].disk.log_of(partition);
+            let end = self.ends.entry(partition).or_default();
+            if offset > *end {
+                let removed = *end..log.map_or(offset, |log| log.start_offset.min(offset));
+                self.skipped.extend((!removed.is_empty()).then_some((partition, removed)));
+                *end = offset;
+                self.unclean.remove(&partition);
+            }
+            let Some(log) = log else { continue };
+            let known = self.partitions.entry(partition).or_default();
+            let from = known.len();
+            let end = known.last().map_or(log.start_offset, |batch| batch.header.next_offset());
+            for batch in log.batches_from(end) {
+                if batch.header.next_offset() > offset {
+                    break;
+                }
+                known.push(CommittedBatch { header: batch.header, committed_in: leader_epoch });
+            }
+            if known.len() > from {
+                if from == 0 {
+                    self.topics.entry(log.topic.clone()).or_default().insert(partition.topic);
+                }
+                new_commits.push(NewCommits { partition, leader, from });
+            }
+        }
+        Ok(new_commits)
+    }
+}

@@ -1,0 +1,61 @@
+//! IdempotentAppend: for each producer id, epoch and sequence number at most one batch of an idempotent producer is
+//! committed (KIP-98), also if leaders or coordinators change.
+//!
+//! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
+//! producers, as in Kafka.
+
+use crate::sim::check::history::NewCommits;
+use crate::sim::check::{CommitHistory, Violation};
+use crate::sim::world::World;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::PartitionId;
+use std::collections::BTreeMap;
+
+/// Checks that each sequence number of an idempotent producer is committed once and in order.
+#[derive(Debug, Clone, Default)]
+pub struct IdempotentAppend {
+    /// The last batch of each producer and epoch in each partition.
+    last: BTreeMap<(PartitionId, i64, i16), BatchHeader>,
+}
+
+impl IdempotentAppend {
+    pub(super) fn check(
+        &mut self,
+        history: &CommitHistory,
+        world: &World,
+        new_commits: &[NewCommits],
+    ) -> Result<(), Violation> {
+        // A coordinator that lost records can assign a producer epoch again.
+        let new_commits = if history.was_reset() { &[] } else { new_commits };
+        for NewCommits { partition, leader, from } in new_commits {
+            let start = world.nodes[leader].disk.log_of(*partition).map_or(0, |log| log.start_offset);
+            for batch in history.batches(*partition).iter_from(*from) {
+                let header = &batch.header;
+                // A coordinator writes a transaction's offsets without sequence numbers.
+                if !header.has_producer() || header.is_control() || header.base_sequence < 0 {
+                    continue;
+                }
+                // A producer's sequence numbers rise, so comparing with its previous batch is enough.
+                let key = (*partition, header.producer_id, header.producer_epoch);
+                let before = self.last.insert(key, *header);
+                // If a command loses committed records, their offsets are used again.
+                let is_comparable =
+                    |before: &BatchHeader| before.base_offset < header.base_offset && before.next_offset() > start;
+                let Some(before) = before.filter(is_comparable) else { continue };
+                let expected = before.last_sequence().wrapping_add(1).max(0);
+                if header.base_sequence != expected {
+                    let what = format!(
+                        "{partition}: producer {} committed sequence {} at {} after {} at {}",
+                        header.producer_id,
+                        header.base_sequence,
+                        header.base_offset,
+                        before.last_sequence(),
+                        before.base_offset
+                    );
+                    return Err(Violation { rule: "IdempotentAppend", what });
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,78 @@
+//! LeaderCandidateCompleteness: every replica that can become the leader, so every member of the ISR or the ELR, has
+//! all committed records (`LeaderCandidateCompleteness` of the KIP-966 model). StrongIsr checks the ISR when a record
+//! is committed; this rule checks the ELR, new members of the ISR, and both after a truncation. A broker that has lost
+//! unsynced data is exempt until it is back, because it then registers as unclean.
+
+use crate::sim::check::Violation;
+use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::check::history::{CommitHistory, NewCommits};
+use crate::sim::check::strong_isr::StrongIsr;
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::observe::EventKind;
+
+const RULE: &str = "LeaderCandidateCompleteness";
+
+pub(super) fn check(
+    metadata: &CommittedMetadata,
+    history: &CommitHistory,
+    strong_isr: &StrongIsr,
+    world: &World,
+    outcome: &StepOutcome,
+    new_commits: &[NewCommits],
+    before: Option<&MetadataImage>,
+) -> Result<(), Violation> {
+    for NewCommits { partition, leader, .. } in new_commits {
+        let Some(state) = metadata.partition(*partition) else { continue };
+        let end = history.end_offset(*partition);
+        for member in state.elr.iter().filter(|member| !strong_isr.is_exempt(world, *partition, **member)) {
+            let own_end = world.nodes[member].disk.log_of(*partition).map_or(0, |log| log.end_offset);
+            if own_end < end {
+                let what = format!(
+                    "{partition}: broker {leader} has committed up to {end}; broker {member} in the ELR has up to {own_end}"
+                );
+                return Err(Violation { rule: RULE, what });
+            }
+        }
+    }
+    if let Some(before) = before {
+        check_new_isr_members(metadata, before, history, strong_isr, world)?;
+    }
+    let Some(id) = outcome.stepped else { return Ok(()) };
+    for event in &outcome.events {
+        let EventKind::Truncated { partition, from, to, reason } = event.kind else { continue };
+        let end = history.end_offset(partition);
+        if to < end.min(from) && metadata.may_lead(partition, id) {
+            let what = format!(
+                "{partition}: broker {id} may be made the leader and cut its log from {from} to {to} ({reason:?}), {end} is committed"
+            );
+            return Err(Violation { rule: RULE, what });
+        }
+    }
+    Ok(())
+}
+
+/// Replicas that just joined an ISR.
+fn check_new_isr_members(
+    metadata: &CommittedMetadata,
+    before: &MetadataImage,
+    history: &CommitHistory,
+    strong_isr: &StrongIsr,
+    world: &World,
+) -> Result<(), Violation> {
+    for (id, _, state) in metadata.image().partitions() {
+        let old = before.partition(id).map_or(&[][..], |old| &old.isr);
+        let end = history.end_offset(id);
+        let joined =
+            state.isr.iter().filter(|member| !old.contains(member) && !strong_isr.is_exempt(world, id, **member));
+        for member in joined {
+            let own_end = world.nodes[member].disk.log_of(id).map_or(0, |log| log.end_offset);
+            if own_end < end {
+                let what =
+                    format!("{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed");
+                return Err(Violation { rule: RULE, what });
+            }
+        }
+    }
+    Ok(())
+}

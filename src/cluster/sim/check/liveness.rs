@@ -1,0 +1,234 @@
+//! Liveness: after the last fault the cluster recovers within bounded virtual time (`EventuallyUnfenced`,
+//! `EventuallyMetadataConverges`, `EventuallyAcknowledgedValueFullyReplicated`, `EventuallyWriteIsAcceptedOrRejected`
+//! of the KIP-966 model): every broker runs and is unfenced, all have applied the same metadata, no partition moves,
+//! each has a leader and all replicas in sync without lag, every high watermark equals the log end offset, no
+//! transaction is open, and no request is unanswered.
+//!
+//! First this is checked while one broker stays down: every partition that can have a leader has one and makes
+//! progress.
+
+use crate::sim::clients::{ClientRole, OwnedPartitions, SimClient, SimClientId, SimGroupMember};
+use crate::sim::world::{PowerState, SimNode, World};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::group::OFFSETS_TOPIC;
+use kafkarium_engine::io::LogRead;
+use kafkarium_engine::observe::{ReplicaRole, SnapshotScope};
+use kafkarium_engine::share::{ShareCoordinators, SharePartitionKey};
+use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::sync::Arc;
+
+/// The rule's name.
+pub const RULE: &str = "Liveness";
+
+/// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
+/// can lead wait for it, and so do their clients.
+pub fn pending_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
+    if let Some(missing) = pending_metadata(world, Some(down)) {
+        return Some(missing);
+    }
+    let image = Arc::clone(first_image(world)?);
+    if !image.brokers.get(&down).is_none_or(|broker| broker.fenced) {
+        return Some(format!("broker {down} is not fenced, although it is down"));
+    }
+    if let Some(missing) = pending_partition(world, &image, Some(down)) {
+        return Some(missing);
+    }
+    if is_blocked(&image, Some(down)) || lacks_coordinators(world, &image, down) {
+        return None;
+    }
+    // An operator waits for a broker that is down, if it is a preferred leader.
+    let works = |role: &ClientRole| !matches!(role, ClientRole::Consumer(_) | ClientRole::Operator(_));
+    pending_client(world, works).or_else(|| pending_group(world))
+}
+
+/// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
+fn is_blocked(image: &MetadataImage, down: Option<BrokerId>) -> bool {
+    down.is_some_and(|down| image.partitions().any(|(_, _, state)| waits_for(state, down)))
+}
+
+/// Whether clients wait for a coordinator's topic that cannot be created: no replica is placed on a broker in
+/// controlled shutdown (`ClusterControlManager.UsableBrokerIterator`), and too few others are left.
+fn lacks_coordinators(world: &World, image: &MetadataImage, down: BrokerId) -> bool {
+    let lacks = |name: &str| image.topic_by_name(name).is_none();
+    let waits = |client: &SimClient| match client.role {
+        ClientRole::TransferProducer(_) => lacks(TRANSACTIONS_TOPIC) || lacks(OFFSETS_TOPIC),
+        ClientRole::GroupMember(_) => lacks(OFFSETS_TOPIC) || (client.is_processor() && lacks(TRANSACTIONS_TOPIC)),
+        ClientRole::OffsetCommitter(_) => lacks(OFFSETS_TOPIC),
+        ClientRole::TopicCreator(_)
+        | ClientRole::Producer(_)
+        | ClientRole::Consumer(_)
+        | ClientRole::ShareMember(_)
+        | ClientRole::Command(_)
+        | ClientRole::Operator(_) => false,
+    };
+    let was_stopped = image.brokers.get(&down).is_some_and(|broker| broker.in_controlled_shutdown);
+    was_stopped && world.clients.values().any(waits)
+}
+
+/// Whether no other broker is in a partition's ISR or ELR.
+fn waits_for(state: &PartitionState, down: BrokerId) -> bool {
+    state.isr.iter().chain(&state.elr).all(|id| *id == down)
+}
+
+fn first_image(world: &World) -> Option<&Arc<MetadataImage>> {
+    world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image()))
+}
+
+/// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
+/// groups become stable, then they leave.
+pub fn pending_recovery(world: &mut World) -> Option<String> {
+    let reads = |role: &ClientRole| matches!(role, ClientRole::Consumer(_));
+    let missing = pending_metadata(world, None).or_else(|| pending_client(world, |role| !reads(role)));
+    if let Some(missing) = missing.or_else(|| pending_group(world)) {
+        return Some(missing);
+    }
+    if world.has_recent_writes() {
+        return Some("records are still arriving".to_owned());
+    }
+    if let Some(missing) = pending_share_group(world) {
+        return Some(missing);
+    }
+    if world.retire_members() {
+        return Some("members are to leave".to_owned());
+    }
+    let image = Arc::clone(first_image(world)?);
+    pending_client(world, reads)
+        .or_else(|| pending_partition(world, &image, None))
+        .or_else(|| pending_broker(world, &image))
+}
+
+fn pending_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
+    let mut end = None;
+    for (id, node) in world.nodes.iter().filter(|(id, _)| Some(**id) != down) {
+        // A broker that was asked to stop may have stopped only now. It has to run again.
+        let Some(broker) = node.broker.as_ref().filter(|_| node.power == PowerState::On) else {
+            return Some(format!("broker {id} does not run"));
+        };
+        if broker.is_fenced() {
+            return Some(format!("broker {id} is fenced"));
+        }
+        let applied = broker.image().end_offset;
+        if *end.get_or_insert(applied) != applied {
+            return Some(format!("broker {id} has not applied the same metadata"));
+        }
+    }
+    None
+}
+
+/// Readers continue as long as a client writes.
+fn pending_client(world: &World, is_selected: impl Fn(&ClientRole) -> bool) -> Option<String> {
+    let selected = |(_, client): &(&SimClientId, &SimClient)| is_selected(&client.role);
+    world.clients.iter().filter(selected).find_map(|(id, client)| {
+        let what = client.pending_work(world.now)?;
+        Some(format!("client {} has {what}", id.0))
+    })
+}
+
+/// Every partition that a group reads has an owner (`EventuallyConverges` of the KIP-848 model).
+fn pending_group(world: &World) -> Option<String> {
+    let image = first_image(world)?;
+    let staying = |membership: &&SimGroupMember| !membership.is_retired();
+    for membership in world.clients.values().filter_map(SimClient::as_group_member).filter(staying) {
+        let group = &membership.config.group;
+        let others = world.clients.values().filter_map(|client| client.as_group_member()?.owned_partitions());
+        let of_group: Vec<OwnedPartitions> = others.filter(|ownership| ownership.group == group).collect();
+        for name in &membership.config.topics {
+            let Some(topic) = image.topic_by_name(name) else { return Some(format!("there is no topic {name}")) };
+            for partition in 0..topic.partitions.len() {
+                let number = i32::try_from(partition).expect("a few partitions");
+                let topic_partition = TopicPartition::new(name, number);
+                if !of_group.iter().any(|ownership| ownership.owned.contains(&topic_partition)) {
+                    return Some(format!("no member owns {topic_partition} in {group}"));
+                }
+            }
+        }
+    }
+    None
+}
+
+/// Every share group is done with all records: its stored start offset is the log end offset.
+fn pending_share_group(world: &World) -> Option<String> {
+    let image = first_image(world)?;
+    let staying = world.clients.values().filter(|client| client.stays_in_group());
+    for config in staying.filter_map(|client| Some(&client.as_share_member()?.config)) {
+        let Some(topic) = image.topic_by_name(&config.topic) else {
+            return Some(format!("there is no {}", config.topic));
+        };
+        for (partition, _, _) in image.partitions().filter(|(_, of, _)| of.name == topic.name) {
+            let key = SharePartitionKey::new(&Arc::from(config.group.as_str()), partition);
+            let coordinator = ShareCoordinators::coordinator_of(image, &key.coordinator_key());
+            let coordinator = coordinator.and_then(|id| world.nodes[&id].broker.as_ref());
+            let mut shards = coordinator.into_iter().flat_map(|broker| broker.share_states().shards());
+            let stored = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
+            let leader = image.partition(partition).and_then(|state| state.leader);
+            let end = leader.and_then(|id| Some(world.nodes[&id].disk.log_of(partition)?.end_offset));
+            if stored.is_none() || stored != end {
+                let (group, name, partition) = (&config.group, &config.topic, partition.partition);
+                return Some(format!("{group} is done with {name}-{partition} up to {stored:?} of {end:?}"));
+            }
+        }
+    }
+    None
+}
+
+fn pending_partition(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
+    let may_be_open = is_blocked(image, down);
+    for (partition, topic, state) in image.partitions() {
+        if down.is_some_and(|down| waits_for(state, down)) {
+            continue;
+        }
+        let name = format!("{}-{}", topic.name, partition.partition);
+        let Some(leader) = state.leader else { return Some(format!("{name} has no leader")) };
+        if state.is_reassigning() && !down.is_some_and(|down| state.replicas.contains(&down)) {
+            let (adding, removing) = (&state.adding, &state.removing);
+            return Some(format!("{name} is still moving: {adding:?} come, {removing:?} go"));
+        }
+        let live: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| Some(*id) != down).collect();
+        if !live.iter().all(|id| state.isr.contains(id)) || state.isr.len() != live.len() {
+            return Some(format!("{name} misses an in-sync replica: {:?} of {live:?}", state.isr));
+        }
+        let end = |id: &BrokerId| world.nodes[id].disk.log_of(partition).map(|log| log.end_offset);
+        let ends: Vec<Option<i64>> = live.iter().map(end).collect();
+        if ends.windows(2).any(|pair| pair[0] != pair[1]) {
+            return Some(format!("{name} ends differently: {ends:?}"));
+        }
+        if let Some(missing) = leader_lag(&world.nodes[&leader], partition, &name, may_be_open) {
+            return Some(missing);
+        }
+    }
+    None
+}
+
+fn leader_lag(leader: &SimNode, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
+    let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
+    let replica = leader.broker.as_ref()?.replicas().snapshot(&scope).pop()?;
+    if replica.role != ReplicaRole::Leader {
+        return Some(format!("the leader of {name} does not know yet that it is"));
+    }
+    let (high_watermark, end) = (replica.high_watermark, replica.log_end);
+    if high_watermark < end {
+        return Some(format!("the high watermark of {name} stands at {high_watermark} of {end}"));
+    }
+    // Its producer has ended each transaction, or its coordinator after the timeout.
+    let stable = replica.last_stable_offset;
+    (stable < end && !may_be_open)
+        .then(|| format!("{name} has an open transaction: what is stable ends at {stable} of {end}"))
+}
+
+fn pending_broker(world: &World, image: &MetadataImage) -> Option<String> {
+    for (id, node) in &world.nodes {
+        let expected = image.partitions().filter(|(_, _, state)| state.replicas.contains(id)).count();
+        if node.disk.logs().len() != 1 + expected {
+            return Some(format!("broker {id} has logs it should not have"));
+        }
+        let broker = node.broker.as_ref()?;
+        let parked = broker.replicas().parked_count() + broker.shares().parked_count();
+        if parked > 0 {
+            return Some(format!("{parked} requests wait on broker {id}"));
+        }
+    }
+    None
+}

@@ -1,0 +1,166 @@
+//! The simulator's rules, each in its own file, checked after every event. A planted bug proves that a rule works. Rules that need only what brokers
+//! report are in `observer/rules`, and also apply to live clusters.
+
+mod commit_in_own_epoch;
+mod committed_metadata;
+mod committed_offset_never_regresses;
+mod compaction;
+pub mod consistent_read;
+mod coordinators_replay;
+mod deleted_as_requested;
+mod election_safety;
+mod epoch_cache_matches_log;
+mod exactly_once;
+mod high_watermark_monotonic;
+mod history;
+mod idempotent_append;
+mod leader_candidate_completeness;
+mod leader_completeness;
+mod leader_in_isr;
+mod ledger_balances;
+pub mod liveness;
+mod log_matching;
+mod metadata_leader_completeness;
+mod metadata_prefix;
+mod no_committed_record_lost;
+mod no_disruptive_candidate;
+pub mod no_hanging_transaction;
+mod nothing_without_acl;
+mod one_owner_per_partition;
+mod read_committed;
+mod replay_equals_live;
+mod replication_quorum_superset;
+pub mod share_groups;
+mod strong_isr;
+mod valid_isr_and_elr;
+
+use crate::sim::clients::SimClient;
+use crate::sim::world::{StepOutcome, World};
+use history::NewCommits;
+use kafkarium_engine::controller::image::MetadataImage;
+
+pub use history::{CommitHistory, CommittedBatch};
+pub use kafkarium_observer::rules::Violation;
+
+/// All rules with their state.
+#[derive(Debug, Clone, Default)]
+pub struct InvariantCheckers {
+    /// A user gives commands, and may delete anything.
+    pub is_interactive: bool,
+    history: CommitHistory,
+    metadata: committed_metadata::CommittedMetadata,
+    election_safety: election_safety::ElectionSafety,
+    metadata_prefix: metadata_prefix::MetadataPrefix,
+    high_watermark: high_watermark_monotonic::HighWatermarkMonotonic,
+    strong_isr: strong_isr::StrongIsr,
+    idempotent_append: idempotent_append::IdempotentAppend,
+    log_matching: log_matching::LogMatching,
+    compaction: compaction::CompactionKeepsLast,
+    no_committed_record_lost: no_committed_record_lost::NoCommittedRecordLost,
+    read_committed: read_committed::ReadCommitted,
+    coordinators: coordinators_replay::CoordinatorsReplay,
+    exactly_once: exactly_once::ExactlyOnce,
+    committed_offset: committed_offset_never_regresses::CommittedOffsetNeverRegresses,
+    share_groups: share_groups::ShareGroupChecker,
+    no_disruptive_candidate: no_disruptive_candidate::NoDisruptiveCandidate,
+    valid_isr_and_elr: valid_isr_and_elr::ValidIsrAndElr,
+}
+
+impl InvariantCheckers {
+    /// After an event.
+    ///
+    /// # Errors
+    /// The first rule that is broken.
+    pub fn check(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        self.check_quorum(world, outcome)?;
+        let new_commits = self.history.update(world, outcome)?;
+        let before = self.metadata.update(world, outcome);
+        self.valid_isr_and_elr.record_starts(world, outcome);
+        if let Some(before) = &before {
+            leader_in_isr::check_partitions(&self.metadata, before)?;
+            self.valid_isr_and_elr.check(world, &self.metadata, before, outcome.stepped)?;
+        }
+        replication_quorum_superset::check(&self.metadata, world, outcome, before.is_some())?;
+        self.check_records(world, outcome, &new_commits, before.as_deref())?;
+        epoch_cache_matches_log::check(&self.history, world, outcome)?;
+        replay_equals_live::check(world, outcome)?;
+        self.log_matching.check(&self.history, world, outcome)?;
+        if self.history.was_reset() {
+            // Clients still know records that are lost now.
+            return Ok(());
+        }
+        if !self.is_interactive {
+            deleted_as_requested::check(&self.history, world, outcome)?;
+        }
+        self.compaction.check(world, outcome)?;
+        self.coordinators.check(world, outcome)?;
+        self.committed_offset.check(&self.history, world, &new_commits)?;
+        self.share_groups.track_leaders(world, outcome);
+        let client = outcome.client.and_then(|id| world.clients.get(&id));
+        client.map_or(Ok(()), |client| self.check_client(world, client))
+    }
+
+    /// What a client received and believes: only its own steps change it.
+    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), Violation> {
+        self.no_committed_record_lost.check(&self.history, client)?;
+        one_owner_per_partition::check(world, client)?;
+        self.committed_offset.check_member(client)?;
+        self.exactly_once.check(client)?;
+        self.share_groups.check_member(world, client)?;
+        self.read_committed.check(&self.history, world, client)?;
+        ledger_balances::check(world)
+    }
+
+    fn check_quorum(&mut self, world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+        self.election_safety.check(world, outcome)?;
+        self.no_disruptive_candidate.check(world, outcome)?;
+        commit_in_own_epoch::check(world, outcome)?;
+        metadata_leader_completeness::check(&self.metadata_prefix, world, outcome)?;
+        self.metadata_prefix.check(world, outcome)
+    }
+
+    fn check_records(
+        &mut self,
+        world: &World,
+        outcome: &StepOutcome,
+        new_commits: &[NewCommits],
+        before: Option<&MetadataImage>,
+    ) -> Result<(), Violation> {
+        let (history, metadata) = (&self.history, &self.metadata);
+        self.high_watermark.check(world, outcome)?;
+        self.idempotent_append.check(history, world, new_commits)?;
+        leader_completeness::check(history, world, outcome)?;
+        self.strong_isr.check(metadata, history, world, outcome, new_commits)?;
+        leader_candidate_completeness::check(metadata, history, &self.strong_isr, world, outcome, new_commits, before)
+    }
+
+    /// After healing, when the cluster is idle.
+    ///
+    /// # Errors
+    /// The first rule that is broken.
+    pub fn check_final(&mut self, world: &World) -> Result<(), Violation> {
+        log_matching::check_all(&self.history, world)?;
+        epoch_cache_matches_log::check_all(&self.history, world)?;
+        nothing_without_acl::check_final(world)?;
+        replay_equals_live::check_all(world)?;
+        coordinators_replay::check_all(world)?;
+        if self.history.was_reset() {
+            return Ok(());
+        }
+        if !self.is_interactive {
+            deleted_as_requested::check_final(&self.history, world)?;
+        }
+        self.compaction.check_final(world)?;
+        no_committed_record_lost::check_final(&self.history, world)?;
+        self.committed_offset.check_final()?;
+        self.exactly_once.check_final(&self.history, world)?;
+        self.share_groups.check_final(&self.history)?;
+        read_committed::check_final(world)?;
+        ledger_balances::check_final(world)
+    }
+
+    /// What was committed.
+    pub fn history(&self) -> &CommitHistory {
+        &self.history
+    }
+}

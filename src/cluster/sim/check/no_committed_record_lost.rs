@@ -1,0 +1,64 @@
+//! NoCommittedRecordLost: a record that was acknowledged was committed at the returned offset, and at the end every
+//! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
+//! is reported here too.
+
+use crate::sim::check::{CommitHistory, CommittedBatch, Violation};
+use crate::sim::clients::{SimClient, SimClientId};
+use crate::sim::world::World;
+use kafkarium_protocol::ids::PartitionId;
+use std::collections::BTreeMap;
+
+const RULE: &str = "NoCommittedRecordLost";
+
+/// How many acknowledgements of each client were checked.
+#[derive(Debug, Clone, Default)]
+pub struct NoCommittedRecordLost {
+    checked: BTreeMap<SimClientId, usize>,
+}
+
+impl NoCommittedRecordLost {
+    pub(super) fn check(&mut self, history: &CommitHistory, client: &SimClient) -> Result<(), Violation> {
+        let id = client.id();
+        if let Some(what) = client.violation() {
+            return Err(Violation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
+        }
+        let Some(producing) = client.as_producer() else { return Ok(()) };
+        let checked = self.checked.entry(id).or_default();
+        for acked in &producing.acked[*checked..] {
+            // The topic may have been deleted since, and another one may have its name.
+            let mut topics =
+                history.topics_named(&producing.load().topic).map(|id| PartitionId::new(id, acked.partition));
+            let is_it = |batch: &CommittedBatch| batch.header.crc == acked.crc;
+            let (topic, partition, offset) = (&producing.load().topic, acked.partition, acked.base_offset);
+            let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(is_it));
+            if !is_known && !history.is_skipped(topic, partition, offset) {
+                let what =
+                    format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
+                return Err(Violation { rule: RULE, what });
+            }
+        }
+        *checked = producing.acked.len();
+        Ok(())
+    }
+}
+
+/// After healing: every leader has all records.
+pub(super) fn check_final(history: &CommitHistory, world: &World) -> Result<(), Violation> {
+    let Some(image) = world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image()).next()
+    else {
+        return Ok(());
+    };
+    for (partition, committed) in history.partitions() {
+        let Some(leader) = image.partition(*partition).and_then(|state| state.leader) else { continue };
+        let log = world.nodes[&leader].disk.log_of(*partition);
+        // Earlier records were deleted; DeletedAsAsked checks whether that was allowed.
+        let start_offset = log.map_or(0, |log| log.start_offset);
+        let mut required = committed.iter().filter(|batch| batch.header.next_offset() > start_offset);
+        let lost = required.find(|batch| !history.is_in_log(*partition, log, batch));
+        if let Some(batch) = lost {
+            let what = format!("{partition}: committed at {}, gone from broker {leader}", batch.header.base_offset);
+            return Err(Violation { rule: RULE, what });
+        }
+    }
+    Ok(())
+}

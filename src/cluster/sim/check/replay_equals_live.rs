@@ -1,0 +1,91 @@
+//! ReplayEqualsLive: a broker's state in memory equals the state that its log produces. Producers are rebuilt from the
+//! batches on the disk, and compared when a replica becomes the leader and after a truncation. Metadata is applied from
+//! the first record on, and compared when the cluster is idle (redpanda#31483).
+
+use crate::sim::check::Violation;
+use crate::sim::world::{SimNode, StepOutcome, World};
+use kafkarium_engine::config::TopicConfig;
+use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
+use kafkarium_engine::controller::record;
+use kafkarium_engine::io::LogRead;
+use kafkarium_engine::log::{PartitionLog, ProducerSummary};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
+use kafkarium_protocol::records;
+
+const RULE: &str = "ReplayEqualsLive";
+
+pub(super) fn check(world: &World, outcome: &StepOutcome) -> Result<(), Violation> {
+    let Some(id) = outcome.stepped else { return Ok(()) };
+    for event in &outcome.events {
+        match event.kind {
+            EventKind::BecameLeader { partition, .. } | EventKind::Truncated { partition, .. } => {
+                check_producers(world, id, partition)?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// All replicas of all brokers, and their metadata.
+pub(super) fn check_all(world: &World) -> Result<(), Violation> {
+    for (id, node) in &world.nodes {
+        let Some(broker) = &node.broker else { continue };
+        for (partition, _, _) in broker.image().partitions() {
+            check_producers(world, *id, partition)?;
+        }
+        check_metadata(*id, node, broker.image())?;
+    }
+    Ok(())
+}
+
+fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), Violation> {
+    let node = &world.nodes[&id];
+    if node.disk.fault().is_some() {
+        // Nothing can be read there.
+        return Ok(());
+    }
+    let Some(live) = node.broker.as_ref().and_then(|broker| broker.replicas().log(partition)) else { return Ok(()) };
+    let Some(info) = node.disk.logs().into_iter().find(|info| info.log == live.id()) else { return Ok(()) };
+    let replayed = match PartitionLog::recover(&info, &node.disk, &TopicConfig::default()) {
+        Ok(replayed) => replayed,
+        // Damage that no reader has found yet.
+        Err(error) if error.damaged.is_some() => return Ok(()),
+        Err(error) => return Err(Violation { rule: RULE, what: format!("broker {id}: {error}") }),
+    };
+    // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp, as in Kafka. That
+    // only changes when the producer expires.
+    let is_compacted = world.nodes.values().any(|node| node.disk.rewritten().any(|rewritten| rewritten == partition));
+    let comparable = |producer: ProducerSummary| match is_compacted {
+        false => producer,
+        true => ProducerSummary { last_timestamp: 0, ..producer },
+    };
+    let (live, replayed): (Vec<ProducerSummary>, Vec<ProducerSummary>) =
+        (live.producers().map(comparable).collect(), replayed.producers().map(comparable).collect());
+    if live == replayed {
+        return Ok(());
+    }
+    let what = format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
+    Err(Violation { rule: RULE, what })
+}
+
+/// A log that begins with a snapshot is not replayed: its beginning is gone.
+fn check_metadata(id: BrokerId, node: &SimNode, live: &MetadataImage) -> Result<(), Violation> {
+    let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else { return Ok(()) };
+    let broken = |what: String| Violation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
+    let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
+    for batch in log.batches.iter().filter(|batch| batch.header.next_offset() <= live.end_offset) {
+        let decoded = records::decode(batch).map_err(|error| broken(error.to_string()))?;
+        for (offset, value) in (batch.header.base_offset..).zip(decoded) {
+            let record = record::decode(value.value.as_deref().unwrap_or_default());
+            let record = record.map_err(|error| broken(error.to_string()))?;
+            image.apply(offset, batch.header.leader_epoch, &record, &mut delta);
+        }
+    }
+    if image == *live {
+        Ok(())
+    } else {
+        Err(broken(format!("what was applied up to {} is not what the log says", live.end_offset)))
+    }
+}

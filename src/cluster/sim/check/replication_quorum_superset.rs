@@ -1,0 +1,56 @@
+//! ReplicationQuorumSuperset: before a leader advances the high watermark it waits for its maximal ISR, which includes
+//! every replica that the controller counts as in sync (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when
+//! a high watermark or the metadata has changed.
+
+use crate::sim::check::Violation;
+use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::observe::{EventKind, ReplicaRole, SnapshotScope};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+
+const RULE: &str = "ReplicationQuorumSuperset";
+
+pub(super) fn check(
+    metadata: &CommittedMetadata,
+    world: &World,
+    outcome: &StepOutcome,
+    metadata_changed: bool,
+) -> Result<(), Violation> {
+    if metadata_changed {
+        for (id, _, state) in metadata.image().partitions() {
+            if let Some(leader) = state.leader {
+                check_leader(metadata, world, leader, id)?;
+            }
+        }
+    }
+    let Some(leader) = outcome.stepped else { return Ok(()) };
+    for event in &outcome.events {
+        if let EventKind::HighWatermark { partition, .. } = event.kind {
+            check_leader(metadata, world, leader, partition)?;
+        }
+    }
+    Ok(())
+}
+
+fn check_leader(
+    metadata: &CommittedMetadata,
+    world: &World,
+    leader: BrokerId,
+    id: PartitionId,
+) -> Result<(), Violation> {
+    let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else { return Ok(()) };
+    let Some(broker) = node.broker.as_ref() else { return Ok(()) };
+    let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
+    for replica in broker.replicas().snapshot(&scope) {
+        let is_this_term = replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
+        let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));
+        if let Some(member) = left_out.filter(|_| is_this_term) {
+            let what = format!(
+                "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and not for {member}",
+                state.isr, replica.maximal_isr
+            );
+            return Err(Violation { rule: RULE, what });
+        }
+    }
+    Ok(())
+}

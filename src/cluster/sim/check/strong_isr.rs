@@ -1,0 +1,70 @@
+//! StrongIsr: below a leader's high watermark every member of the controller's ISR has identical records (`StrongIsr`
+//! of the Kafka replication model). A member that has lost power since it joined is exempt: it registers as unclean and
+//! is removed from the ISR (KIP-966).
+
+use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::check::history::NewCommits;
+use crate::sim::check::{CommitHistory, Violation};
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::observe::EventKind;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::collections::BTreeMap;
+
+/// How many power losses a broker had before it joined each ISR.
+#[derive(Debug, Clone, Default)]
+pub struct StrongIsr {
+    joined_after: BTreeMap<(PartitionId, BrokerId), u32>,
+    /// And before it registered.
+    registered_after: BTreeMap<BrokerId, u32>,
+}
+
+impl StrongIsr {
+    pub(super) fn check(
+        &mut self,
+        metadata: &CommittedMetadata,
+        history: &CommitHistory,
+        world: &World,
+        outcome: &StepOutcome,
+        new_commits: &[NewCommits],
+    ) -> Result<(), Violation> {
+        for event in &outcome.events {
+            if let (EventKind::Registered { .. }, Some(broker)) = (&event.kind, outcome.stepped) {
+                self.registered_after.insert(broker, world.nodes[&broker].power_losses);
+            }
+            if let EventKind::IsrChanged { partition, isr, shrunk: false, .. } = &event.kind {
+                for member in isr {
+                    // A broker that joins by a fetch from before its power loss is removed when it registers.
+                    let registered_after = self.registered_after.get(member).copied().unwrap_or_default();
+                    self.joined_after.insert((*partition, *member), registered_after);
+                }
+            }
+        }
+        for NewCommits { partition, leader, from } in new_commits {
+            let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
+            for member in isr {
+                let node = &world.nodes[&member];
+                if self.is_exempt(world, *partition, member) {
+                    continue;
+                }
+                let missing = history
+                    .batches(*partition)
+                    .iter_from(*from)
+                    .find(|batch| !history.is_in_log(*partition, node.disk.log_of(*partition), batch));
+                if let Some(batch) = missing {
+                    let offset = batch.header.base_offset;
+                    let what = format!(
+                        "{partition}: committed at {offset} by broker {leader}, but {member} in the ISR lacks it"
+                    );
+                    return Err(Violation { rule: "StrongIsr", what });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a broker lost power since it joined the ISR: it may have lost records.
+    pub(super) fn is_exempt(&self, world: &World, partition: PartitionId, member: BrokerId) -> bool {
+        let joined_after = self.joined_after.get(&(partition, member)).copied().unwrap_or(0);
+        joined_after < world.nodes[&member].power_losses
+    }
+}

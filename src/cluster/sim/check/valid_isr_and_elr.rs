@@ -1,0 +1,67 @@
+//! ValidIsrAndElr (`picture/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
+//! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
+
+use crate::sim::check::Violation;
+use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::observe::EventKind;
+use kafkarium_observer::rules::valid_isr_and_elr::{check, violation};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+use uuid::Uuid;
+
+/// Brokers after an unclean stop.
+#[derive(Debug, Clone, Default)]
+pub struct ValidIsrAndElr {
+    unclean: BTreeMap<BrokerId, Uuid>,
+}
+
+impl ValidIsrAndElr {
+    /// Notes starts after an unclean stop.
+    pub(super) fn record_starts(&mut self, world: &World, outcome: &StepOutcome) {
+        let Some(id) = outcome.stepped else { return };
+        for event in &outcome.events {
+            match event.kind {
+                EventKind::Started { was_clean: false } => {
+                    self.unclean.insert(id, world.nodes[&id].config.incarnation);
+                }
+                EventKind::Started { was_clean: true } => {
+                    self.unclean.remove(&id);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn check(
+        &self,
+        world: &World,
+        metadata: &CommittedMetadata,
+        before: &MetadataImage,
+        stepped: Option<BrokerId>,
+    ) -> Result<(), Violation> {
+        let image = metadata.image();
+        let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else { return Ok(()) };
+        let came_back: Vec<BrokerId> = image
+            .brokers
+            .iter()
+            .filter(|(id, now)| before.brokers.get(id).is_none_or(|old| old.incarnation != now.incarnation))
+            .filter(|(id, now)| self.unclean.get(id) == Some(&now.incarnation))
+            .map(|(id, _)| *id)
+            .collect();
+        for (id, topic, state) in image.partitions() {
+            check(image, cluster, &topic.name, id, state)?;
+            if let Some(wrong) = unclean_member(state, &came_back) {
+                return Err(violation(&topic.name, id, state, &wrong));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn unclean_member(state: &PartitionState, came_back: &[BrokerId]) -> Option<String> {
+    let member = came_back.iter().find(|broker| state.isr.contains(broker) || state.elr.contains(broker))?;
+    Some(format!("broker {member} has just come back after an unclean stop"))
+}

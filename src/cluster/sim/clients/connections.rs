@@ -1,0 +1,221 @@
+//! The connections of a simulated client, like `admin/net/mod.rs` over TCP: one to each broker, another one to
+//! a coordinator, and those of a second machine. The first request on each is ApiVersions. A request without a response
+//! in time closes its connection. Responses arrive in the order of the requests.
+//!
+//! Invariant: every request ends exactly once, with a response or with the end of its connection.
+//!
+//! Not here: the network (`world/clients`), and the requests (`clients`).
+
+use kafkarium_client::address_rotation::AddressRotation;
+use kafkarium_client::{OutgoingRequest, RequestTarget, newest_version};
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The call id of ApiVersions: machines count their calls from 1.
+pub const API_VERSIONS_CALL_ID: u64 = 0;
+
+/// Where a call goes: to a broker, or to it as a coordinator, on another connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConnectionKey {
+    pub broker: BrokerId,
+    kind: ConnectionKind,
+}
+
+/// Which of a client's connections to a broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ConnectionKind {
+    /// For all other requests.
+    Plain,
+    /// For requests to a coordinator.
+    Coordinator,
+    /// Of a second machine, which has its own connections.
+    Second,
+}
+
+/// A connection to a broker.
+#[derive(Debug, Clone)]
+pub struct SimConnection {
+    /// Its id at the broker.
+    pub id: ConnectionId,
+    /// The broker's start that it belongs to: a restarted broker does not know it.
+    pub incarnation: u32,
+    /// The broker's API versions, once it has responded.
+    versions: Option<BTreeMap<i16, (i16, i16)>>,
+    /// Calls that wait for the versions.
+    queued: Vec<OutgoingRequest>,
+    /// Calls in the order they were sent, with responses that arrived before their turn.
+    in_flight: VecDeque<(u64, Option<Box<Response>>)>,
+    /// A message does not overtake the one before it.
+    last_arrival: Instant,
+}
+
+impl SimConnection {
+    /// A connection that is being opened.
+    pub fn new(id: ConnectionId, incarnation: u32) -> SimConnection {
+        let (queued, in_flight) = (Vec::new(), VecDeque::new());
+        SimConnection { id, incarnation, versions: None, queued, in_flight, last_arrival: Instant::ZERO }
+    }
+
+    /// When a message arrives: at `alone`, but not before the previous one.
+    pub fn next_arrival(&mut self, alone: Instant) -> Instant {
+        self.last_arrival = alone.max(Instant(self.last_arrival.0 + 1));
+        self.last_arrival
+    }
+
+    /// Later messages do not arrive before this moment.
+    pub fn queue_behind(&mut self, at: Instant) {
+        self.last_arrival = self.last_arrival.max(at);
+    }
+
+    /// The newest version that both sides support, if any.
+    pub fn usable_version(&self, api: ApiKey) -> Option<i16> {
+        let &(min, max) = self.versions.as_ref()?.get(&api.key())?;
+        let version = max.min(newest_version(api));
+        (version >= min.max(api.min_version())).then_some(version)
+    }
+}
+
+/// A client's connections.
+#[derive(Debug, Clone)]
+pub struct ConnectionPool {
+    bootstrap: Vec<BrokerId>,
+    addresses: BTreeSet<BrokerId>,
+    connections: BTreeMap<ConnectionKey, SimConnection>,
+    deadlines: BTreeMap<u64, (Instant, ConnectionKey)>,
+    rotation: AddressRotation,
+}
+
+impl ConnectionPool {
+    /// A client that knows these brokers' addresses.
+    pub fn new(bootstrap: Vec<BrokerId>) -> ConnectionPool {
+        let (addresses, connections, deadlines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+        ConnectionPool { bootstrap, addresses, connections, deadlines, rotation: AddressRotation::default() }
+    }
+
+    /// Adds addresses that a machine has learned.
+    pub fn add_addresses(&mut self, addresses: Vec<(BrokerId, String, u16)>) {
+        self.addresses.extend(addresses.into_iter().map(|(broker, _, _)| broker));
+    }
+
+    /// Where a call goes; `None` if the broker's address is not known.
+    pub fn route(&mut self, to: RequestTarget, is_second: bool) -> Option<ConnectionKey> {
+        let plain = if is_second { ConnectionKind::Second } else { ConnectionKind::Plain };
+        let (broker, kind) = match to {
+            RequestTarget::Any => return self.any_broker().map(|broker| ConnectionKey { broker, kind: plain }),
+            RequestTarget::Broker(broker) => (broker, plain),
+            RequestTarget::Coordinator(broker) => (broker, ConnectionKind::Coordinator),
+        };
+        self.addresses.contains(&broker).then_some(ConnectionKey { broker, kind })
+    }
+
+    fn any_broker(&mut self) -> Option<BrokerId> {
+        let index = self.rotation.next_index(self.bootstrap.len() + self.addresses.len());
+        let known = index.checked_sub(self.bootstrap.len()).and_then(|index| self.addresses.iter().nth(index));
+        known.or(self.bootstrap.get(index)).copied()
+    }
+
+    /// The connection to a broker.
+    pub fn connection(&mut self, key: ConnectionKey) -> Option<&mut SimConnection> {
+        self.connections.get_mut(&key)
+    }
+
+    /// The plain connection to a broker, if there is one.
+    pub fn plain_connection(&self, broker: BrokerId) -> Option<&SimConnection> {
+        self.connections.get(&ConnectionKey { broker, kind: ConnectionKind::Plain })
+    }
+
+    /// All connections with their routes.
+    pub fn connections(&self) -> impl Iterator<Item = (ConnectionKey, &SimConnection)> {
+        self.connections.iter().map(|(key, connection)| (*key, connection))
+    }
+
+    /// Adds a new connection.
+    pub fn open(&mut self, key: ConnectionKey, connection: SimConnection) {
+        self.connections.insert(key, connection);
+    }
+
+    /// The route of an open connection.
+    pub fn key_of(&self, id: ConnectionId) -> Option<ConnectionKey> {
+        self.connections().find(|(_, connection)| connection.id == id).map(|(key, _)| key)
+    }
+
+    /// Whether a connection to a broker was closed and replaced by a newer one.
+    pub fn has_newer(&self, broker: BrokerId, than: ConnectionId) -> bool {
+        let here = || self.connections().filter(|(key, _)| key.broker == broker).map(|(_, other)| other.id);
+        here().all(|other| other != than) && here().any(|other| other > than)
+    }
+
+    /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the versions.
+    pub fn enqueue(&mut self, now: Instant, key: ConnectionKey, call: &OutgoingRequest) -> bool {
+        let connection = self.connections.get_mut(&key).expect("a call goes to an open connection");
+        if call.expects_response {
+            connection.in_flight.push_back((call.id, None));
+            self.deadlines.insert(call.id, (now.plus_millis(call.timeout_ms), key));
+        }
+        if connection.versions.is_none() {
+            connection.queued.push(call.clone());
+        }
+        connection.versions.is_some()
+    }
+
+    /// Whether calls wait for the versions.
+    pub fn has_queued(&self) -> bool {
+        self.connections.values().any(|connection| !connection.queued.is_empty())
+    }
+
+    /// Stores the versions. Returns the calls that waited for them.
+    pub fn on_api_versions(&mut self, key: ConnectionKey, response: &Response) -> Vec<OutgoingRequest> {
+        let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
+        let Response::ApiVersions(response) = response else { return Vec::new() };
+        let range = |api: &kafka_protocol::messages::api_versions_response::ApiVersion| {
+            (api.api_key, (api.min_version, api.max_version))
+        };
+        connection.versions = Some(response.api_keys.iter().map(range).collect());
+        std::mem::take(&mut connection.queued)
+    }
+
+    /// Adds a response. Returns the responses that are due now, in order.
+    pub fn on_response(&mut self, key: ConnectionKey, call: u64, response: Box<Response>) -> Vec<(u64, Box<Response>)> {
+        let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
+        if let Some(slot) = connection.in_flight.iter_mut().find(|(waiting, _)| *waiting == call) {
+            slot.1 = Some(response);
+        }
+        let mut ready = Vec::new();
+        while connection.in_flight.front().is_some_and(|(_, response)| response.is_some()) {
+            let (call, response) = connection.in_flight.pop_front().expect("just seen");
+            self.deadlines.remove(&call);
+            ready.extend(response.map(|response| (call, response)));
+        }
+        ready
+    }
+
+    /// Removes a call that cannot be sent.
+    pub fn cancel(&mut self, key: ConnectionKey, call: u64) {
+        self.deadlines.remove(&call);
+        if let Some(connection) = self.connections.get_mut(&key) {
+            connection.in_flight.retain(|(waiting, _)| *waiting != call);
+        }
+    }
+
+    /// Removes a connection. Returns it with the calls that failed.
+    pub fn close(&mut self, key: ConnectionKey) -> Option<(SimConnection, Vec<u64>)> {
+        let connection = self.connections.remove(&key)?;
+        self.rotation.on_connection_closed();
+        let calls: Vec<u64> = connection.in_flight.iter().map(|(call, _)| *call).collect();
+        calls.iter().for_each(|call| _ = self.deadlines.remove(call));
+        Some((connection, calls))
+    }
+
+    /// The route of a call that has timed out.
+    pub fn timed_out(&self, now: Instant) -> Option<ConnectionKey> {
+        self.deadlines.values().find(|(deadline, _)| *deadline <= now).map(|(_, key)| *key)
+    }
+
+    /// When the next call times out.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.deadlines.values().map(|(deadline, _)| *deadline).min()
+    }
+}

@@ -1,0 +1,479 @@
+//! A group member that joins, leaves, crashes, restarts, stops for longer than its session timeout, and processes
+//! slowly. Some members only read and commit; others write results and offsets in one transaction (`processor`).
+//!
+//! Invariants: a member commits only processed records. After a certain time it stays in the group, so that the group
+//! becomes stable.
+//!
+//! Not here: the guarantees of groups (`check`).
+
+use super::processor::TransactionalProcessor;
+use super::{ClientContext, SimClientId};
+use kafkarium_client::Client;
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
+use kafkarium_client::group::GroupConsumer;
+use kafkarium_client::member::assignor::Assignor;
+use kafkarium_client::member::{MemberEvent, MemberOptions, MemberProtocol};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::transaction::TransactionOptions;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The longest wait of a fetch, in milliseconds.
+const FETCH_MAX_WAIT_MS: u32 = 300;
+/// A client repeats an unanswered request after this time, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 1_500;
+/// A member that failed joins again after this time, in milliseconds.
+const REJOIN_DELAY_MS: u64 = 400;
+/// Longer than any run, in milliseconds.
+const NEVER_MS: u64 = 1 << 40;
+/// How long a member may take to leave, in milliseconds.
+const LEAVE_TIMEOUT_MS: u64 = 1_500;
+/// This long after the last write, in milliseconds, a leader's responses cover all written records.
+const SETTLING_MS: u64 = 100;
+/// Errors that a correct member can get: another process has its instance id, or its group has changed to the other
+/// protocol since it was removed.
+const EXPECTED_ERRORS: [&str; 3] =
+    ["FENCED_INSTANCE_ID", "another member of this instance id", "is not a consumer group"];
+
+/// How members of a group share partitions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RebalanceProtocol {
+    /// The classic protocol: members first give up all partitions.
+    Eager,
+    /// The classic protocol: members give up only partitions that move (KIP-429).
+    Cooperative,
+    /// The coordinator assigns partitions (KIP-848).
+    Consumer,
+}
+
+/// A member's settings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MemberConfig {
+    pub group: String,
+    /// The topics that it reads.
+    pub topics: Vec<String>,
+    /// How the group shares them.
+    pub rebalance_protocol: RebalanceProtocol,
+    /// Other members use another protocol: the group's generations restart when it changes.
+    pub is_mixed: bool,
+    /// The instance id of a static member.
+    pub instance: Option<String>,
+    /// After this long without a heartbeat it is removed, in milliseconds.
+    pub session_timeout_ms: u32,
+    /// How long the others wait for it in a rebalance, in milliseconds.
+    pub rebalance_timeout_ms: u32,
+    /// How long it processes the records of a poll, in milliseconds.
+    pub work_ms: u64,
+    /// It is a member for about this long, then away for as long, in milliseconds; `None`: it stays.
+    pub membership_ms: Option<u64>,
+    /// It stalls after one in so many polls with records; 0 for never.
+    pub stalls_one_in: u64,
+    /// The topic that it writes results to in transactions, and its number of partitions.
+    pub output: Option<(String, i32)>,
+    /// When it first joins.
+    pub from: Instant,
+    /// From then on it stays.
+    pub until: Instant,
+}
+
+/// A committed offset that a member knows.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KnownOffset {
+    pub partition: TopicPartition,
+    /// The member's generation or epoch.
+    pub generation: i32,
+    /// The next offset to be read; `None` if nothing is committed.
+    pub offset: Option<i64>,
+    /// From an OffsetFetch response; else from an acknowledged commit.
+    pub is_fetched: bool,
+}
+
+/// What a member believes it owns.
+#[derive(Debug, Clone, Copy)]
+pub struct OwnedPartitions<'a> {
+    pub group: &'a str,
+    pub member: &'a str,
+    /// Its generation, or epoch.
+    pub generation: i32,
+    /// Whether the group's generations can restart.
+    pub is_mixed: bool,
+    pub owned: &'a BTreeSet<TopicPartition>,
+}
+
+#[derive(Debug, Clone)]
+enum MemberClient {
+    Consumer(Box<GroupConsumer>),
+    Processor(Box<TransactionalProcessor>),
+}
+
+/// A simulated member of a consumer group that joins, leaves, crashes and stalls.
+#[derive(Debug, Clone)]
+pub struct SimGroupMember {
+    /// Its settings.
+    pub config: MemberConfig,
+    client: SimClientId,
+    rng: Prng,
+    worker: Option<MemberClient>,
+    /// How often it has started.
+    starts: u32,
+    /// When it joins or leaves next.
+    next_change_at: Instant,
+    is_leaving: bool,
+    /// It leaves and does not return.
+    is_retired: bool,
+    /// When it has processed its records.
+    works_until: Option<Instant>,
+    stall: Option<Duration>,
+    /// Since when no client writes to its topics.
+    quiet_since: Option<Instant>,
+    pub(super) violation: Option<String>,
+    /// The committed offsets that it got, in order.
+    pub known_offsets: Vec<KnownOffset>,
+    known: BTreeMap<TopicPartition, i64>,
+    /// How many records it has taken.
+    pub records: u64,
+}
+
+impl SimGroupMember {
+    /// A member that has not joined yet.
+    pub fn new(client: SimClientId, config: MemberConfig, rng: Prng) -> SimGroupMember {
+        let next_change_at = config.from;
+        SimGroupMember {
+            config,
+            client,
+            rng,
+            worker: None,
+            starts: 0,
+            next_change_at,
+            is_leaving: false,
+            is_retired: false,
+            works_until: None,
+            stall: None,
+            quiet_since: None,
+            violation: None,
+            known_offsets: Vec::new(),
+            known: BTreeMap::new(),
+            records: 0,
+        }
+    }
+
+    /// Whether it writes results in transactions.
+    pub fn is_processor(&self) -> bool {
+        self.config.output.is_some()
+    }
+
+    /// Whether a call is its producer's, if it processes.
+    pub(super) fn is_producer_call(call: u64) -> bool {
+        !call.is_multiple_of(2)
+    }
+
+    /// The partitions that it believes it owns, and its generation; `None` while it has none.
+    pub fn owned_partitions(&self) -> Option<OwnedPartitions<'_>> {
+        let member = self.consumer()?.member();
+        let generation = member.valid_generation()?;
+        let MemberConfig { group, is_mixed, .. } = &self.config;
+        Some(OwnedPartitions { group, member: member.id(), generation, is_mixed: *is_mixed, owned: member.owned() })
+    }
+
+    fn consumer(&self) -> Option<&GroupConsumer> {
+        match self.worker.as_ref()? {
+            MemberClient::Consumer(consumer) => Some(consumer),
+            MemberClient::Processor(processor) => Some(&processor.consumer),
+        }
+    }
+
+    pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
+        match self.worker.as_mut()? {
+            MemberClient::Consumer(consumer) => Some(consumer.as_mut()),
+            MemberClient::Processor(processor) => Some(processor.as_mut()),
+        }
+    }
+
+    pub(super) fn take_stall(&mut self) -> Option<Duration> {
+        self.stall.take()
+    }
+
+    pub(super) fn next_wake(&self) -> Option<Instant> {
+        if self.is_retired {
+            return None;
+        }
+        let change = (self.worker.is_none() || self.next_change_at < self.config.until).then_some(self.next_change_at);
+        [change, self.works_until].into_iter().flatten().min()
+    }
+
+    /// Makes it leave its group for good.
+    pub fn retire(&mut self) {
+        self.is_retired = true;
+        self.next_change_at = Instant::ZERO;
+    }
+
+    /// Whether it has to leave for good.
+    pub fn is_retired(&self) -> bool {
+        self.is_retired
+    }
+
+    /// What it still has to do after the last write to its topics.
+    pub(super) fn pending_work(&self, now: Instant) -> Option<String> {
+        if self.is_retired {
+            return self.worker.is_some().then(|| format!("to leave {}", self.config.group));
+        }
+        let Some(since) = self.quiet_since.filter(|_| now >= self.config.until) else {
+            return Some("time left as a member".to_owned());
+        };
+        let is_unfinished = || {
+            let consumer = self.consumer()?;
+            let is_in = consumer.member().valid_generation().is_some();
+            let settled_ms = since.plus_millis(SETTLING_MS).as_millis();
+            let is_at_end = consumer.is_at_end() && consumer.is_settled_since(settled_ms);
+            let is_at_end = consumer.member().owned().is_empty() || is_at_end;
+            let is_idle = match self.worker.as_ref()? {
+                MemberClient::Consumer(consumer) => consumer.member().is_committed(),
+                MemberClient::Processor(processor) => processor.is_idle(),
+            };
+            Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
+        };
+        match is_unfinished() {
+            None => Some(format!("to come back to {}", self.config.group)),
+            Some(true) => Some(format!("work to do in {}", self.config.group)),
+            Some(false) => None,
+        }
+    }
+
+    pub(super) fn is_done(&self, now: Instant) -> bool {
+        self.pending_work(now).is_none()
+    }
+
+    pub(super) fn prepare(&mut self, cx: &ClientContext) {
+        let now = cx.now;
+        self.quiet_since = cx.is_source_quiet.then(|| self.quiet_since.unwrap_or(now));
+        if self.is_retired {
+            return self.leave_group(now);
+        }
+        if self.next_change_at <= now {
+            self.join_or_leave(now);
+        }
+        if self.works_until.is_some_and(|at| at <= now) {
+            self.works_until = None;
+            if let Some(MemberClient::Consumer(consumer)) = &mut self.worker {
+                consumer.mark_processed();
+            }
+        }
+        if self.works_until.is_none()
+            && !self.is_leaving
+            && let Some(MemberClient::Processor(processor)) = &mut self.worker
+        {
+            processor.begin_transaction(cx.wall);
+        }
+    }
+
+    fn leave_group(&mut self, now: Instant) {
+        match &mut self.worker {
+            Some(MemberClient::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(MemberClient::Processor(processor)) => processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            None => {}
+        }
+    }
+
+    /// It has left, or the coordinator refused it.
+    fn on_member_exit(&mut self, now: Instant) {
+        let failure = self.consumer().and_then(|consumer| consumer.member().failure()).map(str::to_owned);
+        if let Some(failure) = failure {
+            if !EXPECTED_ERRORS.iter().any(|expected| failure.contains(expected)) {
+                self.violation.get_or_insert(format!("a member that does everything right got {failure}"));
+            }
+            self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
+        }
+        self.next_change_at = self.next_change_at.min(self.config.until.max(now.plus_millis(REJOIN_DELAY_MS)));
+        self.stop_client();
+    }
+
+    fn stop_client(&mut self) {
+        self.worker = None;
+        self.works_until = None;
+        self.is_leaving = false;
+        self.known.clear();
+    }
+
+    fn join_or_leave(&mut self, now: Instant) {
+        let membership_ms = self
+            .config
+            .membership_ms
+            .map_or(NEVER_MS, |membership_ms| self.rng.range(membership_ms / 2, membership_ms * 2));
+        if self.worker.is_none() {
+            self.worker = Some(self.start_client());
+            self.next_change_at = now.plus_millis(membership_ms);
+        } else if now < self.config.until {
+            self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
+            match &mut self.worker {
+                // A member that has not finished leaving loses its connections.
+                Some(MemberClient::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                    consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
+                    self.is_leaving = true;
+                }
+                _ => self.stop_client(),
+            }
+        } else {
+            self.next_change_at = now.plus_millis(NEVER_MS);
+        }
+    }
+
+    fn start_client(&mut self) -> MemberClient {
+        self.starts += 1;
+        let config = &self.config;
+        let protocol = match config.rebalance_protocol {
+            RebalanceProtocol::Eager | RebalanceProtocol::Cooperative => MemberProtocol::Classic,
+            RebalanceProtocol::Consumer => {
+                MemberProtocol::Consumer { member_id: format!("{}-{}-{}", config.group, self.client.0, self.starts) }
+            }
+        };
+        let assignors = match config.rebalance_protocol {
+            RebalanceProtocol::Cooperative => vec![Assignor::CooperativeSticky],
+            RebalanceProtocol::Eager | RebalanceProtocol::Consumer => vec![Assignor::Range, Assignor::RoundRobin],
+        };
+        let member = MemberOptions {
+            protocol,
+            assignors,
+            instance: config.instance.clone(),
+            session_timeout_ms: config.session_timeout_ms,
+            heartbeat_interval_ms: config.session_timeout_ms / 4,
+            rebalance_timeout_ms: config.rebalance_timeout_ms,
+            auto_commit_interval_ms: (!self.is_processor()).then_some(500),
+            ..MemberOptions::new(&config.group, &config.topics)
+        };
+        let options = ConsumerOptions {
+            max_wait_ms: FETCH_MAX_WAIT_MS,
+            request_timeout_ms: REQUEST_TIMEOUT_MS,
+            reset: OffsetReset::Earliest,
+            read_committed: true,
+            ..ConsumerOptions::default()
+        };
+        let consumer = GroupConsumer::new(member, options);
+        match &config.output {
+            None => MemberClient::Consumer(Box::new(consumer)),
+            Some((topic, partitions)) => {
+                let options = TransactionOptions {
+                    transactional_id: format!("{}-{}", config.group, self.client.0),
+                    transaction_timeout_ms: i32::try_from(config.session_timeout_ms).expect("a few seconds"),
+                    request_timeout_ms: REQUEST_TIMEOUT_MS,
+                    retry_backoff_ms: 50,
+                };
+                MemberClient::Processor(Box::new(TransactionalProcessor::new(
+                    consumer,
+                    options,
+                    config.group.clone(),
+                    (topic.clone(), *partitions),
+                )))
+            }
+        }
+    }
+
+    pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+        let now = cx.now;
+        if self.consumer().is_some_and(|consumer| consumer.member().has_left()) {
+            return self.on_member_exit(now);
+        }
+        let can_take = self.works_until.is_none() && !self.is_leaving;
+        let Some(worker) = &mut self.worker else { return };
+        let (events, errors, taken) = match worker {
+            MemberClient::Consumer(consumer) => {
+                let (events, errors) = (consumer.take_events(), consumer.take_errors());
+                let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
+                if can_take && taken.is_empty() {
+                    // A position that was found without a record is committed too.
+                    consumer.mark_processed();
+                }
+                (events, errors, taken.len())
+            }
+            MemberClient::Processor(processor) => {
+                let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
+                let must_restart = processor.collect_outcome(trace) || has_lost;
+                let taken = if can_take && !must_restart { processor.take_batch() } else { 0 };
+                if must_restart {
+                    self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
+                    self.stop_client();
+                    return;
+                }
+                (events, errors, taken)
+            }
+        };
+        self.records += taken as u64;
+        if let Some(error) = errors.into_iter().next() {
+            self.violation.get_or_insert(format!("a member of a group got {error}"));
+        }
+        self.record_events(&events, trace);
+        if taken > 0 {
+            let work_ms = if now < self.config.until { self.config.work_ms } else { 1 };
+            self.works_until = Some(now.plus_millis(work_ms.max(1)));
+            self.maybe_stall(now);
+        }
+    }
+
+    fn maybe_stall(&mut self, now: Instant) {
+        if self.config.stalls_one_in == 0 || !self.rng.chance(1, self.config.stalls_one_in) {
+            return;
+        }
+        let session_ms = u64::from(self.config.session_timeout_ms);
+        let pause_ms = self.rng.range(session_ms / 2, session_ms * 3);
+        if now.plus_millis(pause_ms) < self.config.until {
+            self.stall = Some(Duration::from_millis(pause_ms));
+        }
+    }
+
+    /// Stores the committed offsets that it got.
+    fn record_events(&mut self, events: &[MemberEvent], trace: &mut dyn FnMut(std::fmt::Arguments)) {
+        for event in events {
+            match event {
+                MemberEvent::Joined { generation, partitions } => {
+                    trace(format_args!("is in generation {generation} of {} with {partitions}", self.config.group));
+                }
+                MemberEvent::Assigned(assigned) => {
+                    let generation = self.consumer().map_or(-1, |consumer| consumer.member().generation());
+                    for (partition, position) in assigned {
+                        let offset = position.map(|position| position.offset);
+                        let partition = partition.clone();
+                        trace(format_args!("continues in {partition} at {offset:?} in generation {generation}"));
+                        if let Some(offset) = offset {
+                            self.known.insert(partition.clone(), offset);
+                        }
+                        // It can continue at a position that it has not committed, so only the coordinator's response counts.
+                        let fetched =
+                            self.consumer().and_then(|consumer| consumer.member().fetched_offsets(&partition));
+                        let offset = fetched.filter(|offset| *offset >= 0);
+                        self.known_offsets.push(KnownOffset { partition, generation, offset, is_fetched: true });
+                    }
+                }
+                MemberEvent::Revoked(partitions) | MemberEvent::Lost(partitions) => {
+                    trace(format_args!("gives up {} partitions", partitions.len()));
+                }
+                MemberEvent::Warning(what) => trace(format_args!("{what}")),
+            }
+        }
+        let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
+            Some(MemberClient::Consumer(consumer)) => consumer
+                .member()
+                .committed()
+                .map(|(partition, position)| (partition.clone(), position.offset))
+                .collect(),
+            Some(MemberClient::Processor(processor)) => {
+                let Some((generation, positions)) = processor.take_committed() else { return };
+                let known_offsets = positions.into_iter().map(|(partition, position)| KnownOffset {
+                    partition,
+                    generation,
+                    offset: Some(position.offset),
+                    is_fetched: false,
+                });
+                return self.known_offsets.extend(known_offsets);
+            }
+            None => return,
+        };
+        let generation = self.consumer().map_or(-1, |consumer| consumer.member().generation());
+        self.known.retain(|partition, _| committed.iter().any(|(known, _)| known == partition));
+        for (partition, offset) in committed {
+            if self.known.insert(partition.clone(), offset) != Some(offset) {
+                self.known_offsets.push(KnownOffset { partition, generation, offset: Some(offset), is_fetched: false });
+            }
+        }
+    }
+}

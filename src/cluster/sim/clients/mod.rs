@@ -1,0 +1,356 @@
+//! The clients of a simulated cluster: they create topics, write records at a steady rate, and read everything. Each wraps one of the machines of
+//! `client/`, which a live host drives over TCP.
+//!
+//! Invariants: every record has a ledger tag and a unique value. Only guaranteed records are tracked (`acks=all` with an idempotent producer). The
+//! number of records in flight is bounded. A client is done when its time is over and all its requests have ended.
+//!
+//! Not here: connections (`connections`), the path of a message (`world/clients`), and the rules for guarantees (`check`).
+
+mod commanded;
+pub mod connections;
+mod consumer;
+mod group_member;
+mod operator;
+mod processor;
+mod producer;
+mod random_committer;
+mod share_member;
+mod topic_creator;
+mod transfer_producer;
+
+pub use commanded::{CommandClient, SimOneShotProducer};
+pub use consumer::{CheckedRecord, ReaderConfig, SimConsumer};
+pub use group_member::{KnownOffset, MemberConfig, OwnedPartitions, RebalanceProtocol, SimGroupMember};
+pub use operator::{OperatorConfig, SimOperator};
+pub use processor::ProcessedRecord;
+pub use producer::{AckedBatch, ProducerLoad, SimProducer};
+pub use random_committer::RandomCommitter;
+pub use share_member::{ShareMemberConfig, SimShareMember};
+pub use topic_creator::{NewTopic, TopicCreator};
+pub use transfer_producer::{TransferConfig, TransferLeg, TransferProducer};
+
+use crate::sim::clients::connections::ConnectionPool;
+use kafkarium_client::Client;
+use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_observer::ledger::Ledger;
+use kafkarium_protocol::ids::BrokerId;
+use std::time::Duration;
+
+/// The group of `RandomCommitter`: its offsets are committed and deleted at random, and only have to match the log.
+pub const RANDOM_COMMITS_GROUP: &str = "loose";
+
+/// The group of the members that a seed draws: its offsets are never reset.
+pub const READERS_GROUP: &str = "readers";
+
+/// A client's id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SimClientId(pub u32);
+
+/// What a client does.
+#[derive(Debug, Clone)]
+pub enum ClientRole {
+    /// Creates topics.
+    TopicCreator(Box<TopicCreator>),
+    /// Writes.
+    Producer(Box<SimProducer>),
+    /// Writes in transactions.
+    TransferProducer(Box<TransferProducer>),
+    Consumer(Box<SimConsumer>),
+    /// Was started by a command.
+    Command(CommandClient),
+    /// Reads as a member of a group.
+    GroupMember(Box<SimGroupMember>),
+    /// Reads as a member of a share group.
+    ShareMember(Box<SimShareMember>),
+    /// Commits offsets at random.
+    OffsetCommitter(Box<RandomCommitter>),
+    /// Moves partitions, and deletes records and topics.
+    Operator(Box<SimOperator>),
+}
+
+/// What a client knows of the simulated cluster at its turn.
+pub struct ClientContext<'a> {
+    /// The virtual time.
+    pub now: Instant,
+    /// Wall time, for timestamps.
+    pub wall: WallTime,
+    /// Whether no client writes any more.
+    pub is_quiet: bool,
+    /// Whether only clients write that process the records of others.
+    pub is_source_quiet: bool,
+    /// Where it reports acknowledged and read records.
+    pub ledger: &'a mut Ledger,
+}
+
+/// A client in a simulated cluster, with its role and its connections.
+#[derive(Debug, Clone)]
+pub struct SimClient {
+    id: SimClientId,
+    pub role: ClientRole,
+    /// Its connections.
+    pub connections: ConnectionPool,
+    /// Its process is paused; what arrives waits.
+    pub is_paused: bool,
+    /// The extra delay of all messages between it and the brokers.
+    pub delay: Duration,
+    /// It receives no responses, and repeats its requests.
+    pub drops_responses: bool,
+    pub(super) planned_wake: Option<Instant>,
+}
+
+impl SimClient {
+    /// A client that has done nothing yet and knows some brokers.
+    pub fn new(id: SimClientId, role: ClientRole, bootstrap: Vec<BrokerId>) -> SimClient {
+        SimClient {
+            id,
+            role,
+            connections: ConnectionPool::new(bootstrap),
+            is_paused: false,
+            delay: Duration::ZERO,
+            drops_responses: false,
+            planned_wake: None,
+        }
+    }
+
+    pub fn id(&self) -> SimClientId {
+        self.id
+    }
+
+    /// Its client id; clients that a seed draws have none.
+    pub fn client_id(&self) -> Option<&str> {
+        if let ClientRole::Command(commanded) = &self.role { Some(commanded.client_id()) } else { None }
+    }
+
+    /// The client of a command, if it is one.
+    pub fn as_command(&self) -> Option<&CommandClient> {
+        if let ClientRole::Command(commanded) = &self.role { Some(commanded) } else { None }
+    }
+
+    /// The same, to be changed.
+    pub fn as_command_mut(&mut self) -> Option<&mut CommandClient> {
+        if let ClientRole::Command(commanded) = &mut self.role { Some(commanded) } else { None }
+    }
+
+    /// The producer, if it is one.
+    pub fn as_producer(&self) -> Option<&SimProducer> {
+        match &self.role {
+            ClientRole::Producer(producer) => Some(producer),
+            _ => None,
+        }
+    }
+
+    /// The operator, if it is one.
+    pub fn as_operator(&self) -> Option<&SimOperator> {
+        match &self.role {
+            ClientRole::Operator(operator) => Some(operator),
+            _ => None,
+        }
+    }
+
+    /// The member of a group, if it is one.
+    pub fn as_group_member(&self) -> Option<&SimGroupMember> {
+        match &self.role {
+            ClientRole::GroupMember(member) => Some(member),
+            _ => None,
+        }
+    }
+
+    /// The member of a group, if it is one, to change it.
+    pub fn as_group_member_mut(&mut self) -> Option<&mut SimGroupMember> {
+        match &mut self.role {
+            ClientRole::GroupMember(member) => Some(member),
+            _ => None,
+        }
+    }
+
+    /// The member of a share group, if it is one.
+    pub fn as_share_member(&self) -> Option<&SimShareMember> {
+        match &self.role {
+            ClientRole::ShareMember(consumer) => Some(consumer),
+            _ => None,
+        }
+    }
+
+    /// Whether it is a member of a group and does not have to leave for good.
+    pub fn stays_in_group(&self) -> bool {
+        match &self.role {
+            ClientRole::GroupMember(member) => !member.is_retired(),
+            ClientRole::ShareMember(consumer) => !consumer.is_retired(),
+            _ => false,
+        }
+    }
+
+    /// Makes it leave its group for good, if it is in one.
+    pub fn retire(&mut self) {
+        match &mut self.role {
+            ClientRole::GroupMember(member) => member.retire(),
+            ClientRole::ShareMember(consumer) => consumer.retire(),
+            _ => {}
+        }
+    }
+
+    /// Whether it processes the records of others.
+    pub fn is_processor(&self) -> bool {
+        self.as_group_member().is_some_and(SimGroupMember::is_processor)
+    }
+
+    /// Whether a call is its second machine's, which has connections of its own.
+    pub(super) fn is_producer_call(&self, call: u64) -> bool {
+        self.is_processor() && SimGroupMember::is_producer_call(call)
+    }
+
+    /// How long it stalls from now on, if it has just decided to.
+    pub(super) fn take_stall(&mut self) -> Option<Duration> {
+        match &mut self.role {
+            ClientRole::GroupMember(member) => member.take_stall(),
+            _ => None,
+        }
+    }
+
+    /// Whether it writes nothing any more, if it ever did.
+    pub fn is_quiet(&self, now: Instant) -> bool {
+        match &self.role {
+            ClientRole::TopicCreator(_)
+            | ClientRole::Consumer(_)
+            | ClientRole::ShareMember(_)
+            | ClientRole::Command(_)
+            | ClientRole::Operator(_) => true,
+            ClientRole::Producer(_) | ClientRole::TransferProducer(_) | ClientRole::OffsetCommitter(_) => {
+                self.is_done(now)
+            }
+            ClientRole::GroupMember(member) => !member.is_processor() || (member.is_retired() && member.is_done(now)),
+        }
+    }
+
+    /// A response that no correct cluster returns.
+    pub fn violation(&self) -> Option<String> {
+        match &self.role {
+            ClientRole::TopicCreator(_)
+            | ClientRole::OffsetCommitter(_)
+            | ClientRole::Command(_)
+            | ClientRole::Operator(_) => None,
+            ClientRole::Producer(producer) => producer.violation.clone(),
+            ClientRole::TransferProducer(transfers) => transfers.violation(),
+            ClientRole::Consumer(consumer) => consumer.violation.clone(),
+            ClientRole::GroupMember(member) => member.violation.clone(),
+            ClientRole::ShareMember(consumer) => consumer.violation.clone(),
+        }
+    }
+
+    /// Ends its time: from now on it only finishes its work.
+    pub fn wind_down(&mut self, now: Instant) {
+        match &mut self.role {
+            ClientRole::TopicCreator(_) | ClientRole::Command(_) => {}
+            ClientRole::Producer(producer) => producer.load.until = producer.load.until.min(now),
+            ClientRole::TransferProducer(transfers) => {
+                transfers.config.until = transfers.config.until.min(now);
+            }
+            ClientRole::Consumer(consumer) => consumer.until = consumer.until.min(now),
+            ClientRole::OffsetCommitter(committer) => committer.until = committer.until.min(now),
+            ClientRole::Operator(operator) => operator.config.until = operator.config.until.min(now),
+            ClientRole::GroupMember(member) => member.config.until = member.config.until.min(now),
+            ClientRole::ShareMember(consumer) => consumer.config.until = consumer.config.until.min(now),
+        }
+    }
+
+    /// What it still has to do; `None` when it is done.
+    pub fn pending_work(&self, now: Instant) -> Option<String> {
+        match &self.role {
+            ClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
+            ClientRole::Producer(producer) => {
+                (!producer.is_done(now)).then(|| format!("{} unacknowledged records", producer.unfinished()))
+            }
+            ClientRole::TransferProducer(transfers) => {
+                (!transfers.is_done(now)).then(|| "a transaction under way".to_owned())
+            }
+            ClientRole::Consumer(consumer) => (!consumer.is_done).then(|| "records to read".to_owned()),
+            // The command that started it ends it.
+            ClientRole::Command(_) => None,
+            ClientRole::GroupMember(member) => member.pending_work(now),
+            ClientRole::ShareMember(consumer) => consumer.pending_work(now),
+            ClientRole::OffsetCommitter(committer) => {
+                (!committer.is_done(now)).then(|| "a commit under way".to_owned())
+            }
+            ClientRole::Operator(operator) => operator.pending_work(),
+        }
+    }
+
+    /// Whether it has nothing more to do.
+    pub fn is_done(&self, now: Instant) -> bool {
+        match &self.role {
+            ClientRole::TopicCreator(topics) => topics.is_done,
+            ClientRole::Producer(producer) => producer.is_done(now),
+            ClientRole::TransferProducer(transfers) => transfers.is_done(now),
+            ClientRole::Consumer(consumer) => consumer.is_done,
+            ClientRole::Command(commanded) => commanded.is_done(now),
+            ClientRole::GroupMember(member) => member.is_done(now),
+            ClientRole::ShareMember(consumer) => consumer.pending_work(now).is_none(),
+            ClientRole::OffsetCommitter(committer) => committer.is_done(now),
+            ClientRole::Operator(operator) => operator.is_done(),
+        }
+    }
+
+    /// Its state machine; `None` outside its time.
+    pub(super) fn client_mut(&mut self, now: Instant) -> Option<&mut dyn Client> {
+        match &mut self.role {
+            ClientRole::TopicCreator(topics) => Some(&mut topics.admin),
+            ClientRole::Producer(producer) => Some(&mut producer.client),
+            ClientRole::TransferProducer(transfers) => Some(&mut transfers.producer),
+            ClientRole::Consumer(consumer) => {
+                (now >= consumer.begins_at && !consumer.is_done).then_some(&mut consumer.client as &mut dyn Client)
+            }
+            ClientRole::Command(commanded) => commanded.client_mut(now),
+            ClientRole::GroupMember(member) => member.client_mut(),
+            ClientRole::ShareMember(consumer) => consumer.client_mut(),
+            ClientRole::OffsetCommitter(committer) => Some(committer.as_mut()),
+            ClientRole::Operator(operator) => Some(operator.as_mut()),
+        }
+    }
+
+    /// Gives its client new work before it is polled.
+    pub(super) fn prepare(&mut self, cx: &ClientContext) {
+        match &mut self.role {
+            ClientRole::TopicCreator(topics) => topics.prepare(cx.now),
+            ClientRole::Producer(producer) => {
+                producer.prepare(cx.now, cx.wall, self.connections.next_deadline().is_some())
+            }
+            ClientRole::TransferProducer(transfers) => transfers.prepare(cx.now, cx.wall),
+            ClientRole::Consumer(_) => {}
+            ClientRole::Command(commanded) => commanded.prepare(cx),
+            ClientRole::GroupMember(member) => member.prepare(cx),
+            ClientRole::ShareMember(consumer) => consumer.prepare(cx.now),
+            ClientRole::OffsetCommitter(committer) => committer.prepare(cx.now),
+            ClientRole::Operator(operator) => operator.prepare(cx.now),
+        }
+    }
+
+    /// Collects the results after its client was polled; `trace` takes lines for the trace.
+    pub(super) fn collect_results(&mut self, cx: &mut ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+        match &mut self.role {
+            ClientRole::TopicCreator(topics) => topics.collect_results(cx.now),
+            ClientRole::Producer(producer) => producer.collect_results(cx.ledger, trace),
+            ClientRole::TransferProducer(transfers) => transfers.collect_results(cx.now, trace),
+            ClientRole::Consumer(consumer) => consumer.collect_results(cx, trace),
+            ClientRole::Command(commanded) => commanded.collect_results(cx, trace),
+            ClientRole::GroupMember(member) => member.collect_results(cx, trace),
+            ClientRole::ShareMember(consumer) => consumer.collect_results(cx, trace),
+            ClientRole::OffsetCommitter(_) => {}
+            ClientRole::Operator(operator) => operator.collect_results(cx.now, trace),
+        }
+    }
+
+    /// When it needs its next turn.
+    pub(super) fn next_wake(&self) -> Option<Instant> {
+        match &self.role {
+            ClientRole::TopicCreator(topics) => topics.next_wake(),
+            ClientRole::Producer(producer) => producer.next_wake(),
+            ClientRole::TransferProducer(transfers) => transfers.next_wake(),
+            ClientRole::Consumer(consumer) => consumer.next_wake(),
+            ClientRole::Command(commanded) => commanded.next_wake(),
+            ClientRole::GroupMember(member) => member.next_wake(),
+            ClientRole::ShareMember(consumer) => consumer.next_wake(),
+            ClientRole::OffsetCommitter(committer) => committer.next_wake(),
+            ClientRole::Operator(operator) => operator.next_wake(),
+        }
+    }
+}

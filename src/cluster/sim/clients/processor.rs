@@ -1,0 +1,225 @@
+//! Consume, process, produce: results and offsets are written in one transaction (KIP-98, KIP-447).
+//!
+//! Invariants: the next records are taken only after the previous transaction has ended. After an abort the member
+//! repeats the records of partitions that it still owns. If the end of a transaction is unknown, it restarts from the
+//! committed offsets. It starts nothing before it knows its revoked partitions, as `onPartitionsRevoked` runs before
+//! `poll` returns in a new generation.
+
+use bytes::Bytes;
+use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::group::GroupConsumer;
+use kafkarium_client::member::{MemberEvent, OffsetAndEpoch};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_client::transaction::{
+    GroupOffsets, Transaction, TransactionOptions, TransactionOutcome, TransactionalProducer,
+};
+use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_engine::time::WallTime;
+use std::collections::BTreeMap;
+
+/// The most records that one transaction processes.
+const RECORDS_MAX: usize = 40;
+
+/// The result of a record, as it is read back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ProcessedRecord {
+    /// The record's partition.
+    pub partition: i32,
+    pub offset: i64,
+}
+
+impl ProcessedRecord {
+    fn encode(self) -> Bytes {
+        Bytes::from(format!("done {} {}", self.partition, self.offset))
+    }
+
+    /// Reads a result; `None` for anything else.
+    pub fn decode(value: &[u8]) -> Option<ProcessedRecord> {
+        let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("done ")?.split(' ');
+        Some(ProcessedRecord { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
+    }
+}
+
+/// A member of a group and its producer, as one machine.
+#[derive(Debug, Clone)]
+pub(super) struct TransactionalProcessor {
+    pub(super) consumer: GroupConsumer,
+    producer: TransactionalProducer,
+    group: String,
+    output: (String, i32),
+    /// Records taken and not committed yet.
+    batch: Vec<ConsumerRecord>,
+    /// The generation and the offsets of the transaction that is under way.
+    attempt: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
+    /// Partitions of it were given up since it began.
+    has_lost_partitions: bool,
+    /// The same of the transaction just committed.
+    committed: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
+    /// Events of the membership that were not returned yet.
+    events: Vec<MemberEvent>,
+    must_restart: bool,
+}
+
+impl TransactionalProcessor {
+    pub(super) fn new(
+        consumer: GroupConsumer,
+        options: TransactionOptions,
+        group: String,
+        output: (String, i32),
+    ) -> TransactionalProcessor {
+        let producer = TransactionalProducer::new(options);
+        TransactionalProcessor {
+            consumer,
+            producer,
+            group,
+            output,
+            batch: Vec::new(),
+            attempt: None,
+            has_lost_partitions: false,
+            committed: None,
+            events: Vec::new(),
+            must_restart: false,
+        }
+    }
+
+    /// What has just been committed: the generation, and the next offset of each partition.
+    pub(super) fn take_committed(&mut self) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
+        self.committed.take()
+    }
+
+    /// Whether nothing is under way.
+    pub(super) fn is_idle(&self) -> bool {
+        self.batch.is_empty() && !self.producer.is_busy()
+    }
+
+    /// Events of the membership since the last call, and whether the client has to restart because of them.
+    pub(super) fn take_events(&mut self) -> (Vec<MemberEvent>, bool) {
+        self.process_group_events();
+        (std::mem::take(&mut self.events), std::mem::take(&mut self.must_restart))
+    }
+
+    /// Another member processes revoked partitions. If this member gave up partitions of the open transaction and
+    /// rejoined in its generation, the transaction could still commit although the records are read again, so the
+    /// client restarts. In any other generation the coordinator refuses it.
+    fn process_group_events(&mut self) {
+        let events = self.consumer.take_events();
+        for event in &events {
+            let Some((generation, positions)) = self.attempt.as_ref().filter(|_| self.producer.is_busy()) else {
+                self.has_lost_partitions = false;
+                self.batch.retain(|read| !is_revoked(event, &read.partition));
+                continue;
+            };
+            self.has_lost_partitions |= positions.keys().any(|partition| is_revoked(event, partition));
+            let is_back = match event {
+                MemberEvent::Joined { generation: joined, .. } => joined == generation,
+                // Not every member gets a join event: a new coordinator may still know it.
+                MemberEvent::Assigned(assigned) => {
+                    self.consumer.member().generation() == *generation
+                        && assigned.iter().any(|(partition, _)| positions.contains_key(partition))
+                }
+                _ => false,
+            };
+            self.must_restart |= is_back && self.has_lost_partitions;
+            self.batch.retain(|read| !is_revoked(event, &read.partition));
+        }
+        self.events.extend(events);
+    }
+
+    /// Takes records. Returns their number.
+    pub(super) fn take_batch(&mut self) -> usize {
+        if !self.is_idle() {
+            return 0;
+        }
+        self.batch = self.consumer.take_records(RECORDS_MAX);
+        self.batch.len()
+    }
+
+    /// Begins a transaction with what it has, if it is a member and none is under way.
+    pub(super) fn begin_transaction(&mut self, wall: WallTime) {
+        self.process_group_events();
+        if self.must_restart {
+            return;
+        }
+        let member = self.consumer.member();
+        let Some(generation) = member.valid_generation().filter(|_| !self.batch.is_empty() && !self.producer.is_busy())
+        else {
+            return;
+        };
+        let mut positions: BTreeMap<TopicPartition, OffsetAndEpoch> = BTreeMap::new();
+        let mut records = Vec::new();
+        for read in &self.batch {
+            let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
+            positions.insert(read.partition.clone(), position);
+            let done = ProcessedRecord { partition: read.partition.partition, offset: read.record.offset };
+            let to = (i64::from(done.partition) + done.offset).rem_euclid(i64::from(self.output.1));
+            records.push(ProducerRecord {
+                topic: self.output.0.clone(),
+                partition: Some(i32::try_from(to).expect("a few partitions")),
+                value: Some(done.encode()),
+                timestamp_ms: wall.0,
+                ..ProducerRecord::default()
+            });
+        }
+        self.attempt = Some((generation, positions.clone()));
+        self.has_lost_partitions = false;
+        let offsets = GroupOffsets {
+            group: self.group.clone(),
+            member: member.id().to_owned(),
+            instance: member.instance_id().map(str::to_owned),
+            generation,
+            positions,
+        };
+        self.producer.begin(Transaction { records, offsets: Some(offsets), commits: true });
+    }
+
+    /// Handles a transaction's end. Returns whether the outcome is unknown: then the client restarts.
+    pub(super) fn collect_outcome(&mut self, trace: &mut dyn FnMut(std::fmt::Arguments)) -> bool {
+        match self.producer.take_outcome() {
+            None => false,
+            Some(TransactionOutcome::Committed(_)) => {
+                trace(format_args!("has processed {} records", self.batch.len()));
+                self.batch.clear();
+                self.committed = self.attempt.take();
+                false
+            }
+            Some(TransactionOutcome::Aborted) => {
+                trace(format_args!("processes {} records again", self.batch.len()));
+                false
+            }
+            Some(TransactionOutcome::Unknown(error)) => {
+                trace(format_args!("does not know what it has processed: {error}"));
+                true
+            }
+        }
+    }
+}
+
+/// Whether an event takes a partition away.
+fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
+    matches!(event, MemberEvent::Revoked(revoked) | MemberEvent::Lost(revoked) if revoked.contains(partition))
+}
+
+impl Client for TransactionalProcessor {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = self.consumer.poll(now_ms);
+        let mut writing = self.producer.poll(now_ms);
+        // Each numbers its own calls: even ids are the consumer's.
+        output.requests.iter_mut().for_each(|call| call.id *= 2);
+        writing.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
+        output.requests.append(&mut writing.requests);
+        output.addresses.append(&mut writing.addresses);
+        if let Some(at_ms) = writing.wake_at_ms {
+            output.wake_at(at_ms);
+        }
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        if call.is_multiple_of(2) {
+            self.consumer.on_result(now_ms, call / 2, result);
+        } else {
+            self.producer.on_result(now_ms, call / 2, result);
+        }
+    }
+}

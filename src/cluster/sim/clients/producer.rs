@@ -1,0 +1,263 @@
+//! A producer that writes a few records of one key at a time, without waiting for acknowledgements.
+
+use super::SimClientId;
+use bytes::Bytes;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
+use kafkarium_command::Acks;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_observer::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
+use kafkarium_protocol::error::ErrorCode;
+use std::collections::BTreeMap;
+
+/// A client repeats an unanswered request after this time, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 1_500;
+/// The most records in flight: further ones are skipped.
+const IN_FLIGHT_MAX: usize = 400;
+const KEYS: u64 = 24;
+/// The most records written at once.
+const BURST_MAX: u64 = 5;
+
+/// What to write, and how.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProducerLoad {
+    pub topic: String,
+    pub partitions: i32,
+    /// Whose acknowledgement it waits for; only `acks=all` guarantees anything.
+    pub acks: Acks,
+    /// Time between two writes, in milliseconds.
+    pub interval_ms: u64,
+    /// After this long a record is given up, in milliseconds.
+    pub delivery_timeout_ms: u64,
+    /// Wait before a retry, in milliseconds.
+    pub retry_backoff_ms: u64,
+    /// When it starts to write.
+    pub from: Instant,
+    /// After this time, in milliseconds, a producer with another id replaces it, as after a clean restart of a process.
+    pub renewed_every_ms: Option<u64>,
+    /// Whether the ledger tracks the records: not if they are deleted later.
+    pub is_tracked: bool,
+    /// Some are tombstones.
+    pub is_compacted: bool,
+    /// No new records from then on: it only finishes those in flight.
+    pub until: Instant,
+}
+
+impl ProducerLoad {
+    /// A load without an end, with Kafka's default delivery timeout.
+    pub fn new(topic: &str, partitions: i32, interval_ms: u64) -> ProducerLoad {
+        ProducerLoad {
+            topic: topic.to_owned(),
+            partitions,
+            acks: Acks::All,
+            interval_ms,
+            delivery_timeout_ms: 120_000,
+            retry_backoff_ms: ProducerOptions::default().retry_backoff_ms,
+            from: Instant::ZERO,
+            renewed_every_ms: None,
+            is_tracked: true,
+            is_compacted: false,
+            until: Instant(u64::MAX / 2),
+        }
+    }
+}
+
+/// An acknowledged batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AckedBatch {
+    /// Which partition of the client's topic.
+    pub partition: i32,
+    /// Its first offset.
+    pub base_offset: i64,
+    /// How many records it has.
+    pub count: i32,
+    /// The checksum, which identifies the batch.
+    pub crc: u32,
+}
+
+/// A simulated producer that writes keyed records at a steady rate.
+#[derive(Debug, Clone)]
+pub struct SimProducer {
+    pub(super) client: Producer,
+    pub(super) load: ProducerLoad,
+    id: LoadId,
+    /// The ledger does not know its load yet.
+    is_new: bool,
+    rng: Prng,
+    next_at: Instant,
+    renews_at: Option<Instant>,
+    number: u64,
+    /// Our record number for each of the machine's.
+    in_flight: BTreeMap<u64, u64>,
+    /// All batches acknowledged with `acks=all`.
+    pub acked: Vec<AckedBatch>,
+    pub(super) violation: Option<String>,
+}
+
+impl SimProducer {
+    /// A client that has written nothing; its load is added to the ledger.
+    pub fn new(client: SimClientId, load: ProducerLoad, rng: Prng, ledger: &mut Ledger) -> SimProducer {
+        let mut producer = SimProducer {
+            client: Producer::new(producer_options(&load)),
+            id: LoadId(u64::from(client.0)),
+            is_new: true,
+            rng,
+            next_at: load.from,
+            renews_at: None,
+            number: 0,
+            in_flight: BTreeMap::new(),
+            acked: Vec::new(),
+            violation: None,
+            load,
+        };
+        producer.plan_renewal(producer.load.from);
+        producer.register_load(ledger);
+        producer
+    }
+
+    fn register_load(&mut self, ledger: &mut Ledger) {
+        if std::mem::take(&mut self.is_new) && self.load.acks == Acks::All && self.load.is_tracked {
+            ledger.start_load(self.id, self.load.acks);
+        }
+    }
+
+    fn plan_renewal(&mut self, now: Instant) {
+        self.renews_at = self.load.renewed_every_ms.map(|after_ms| now.plus_millis(after_ms));
+    }
+
+    /// What it writes.
+    pub fn load(&self) -> &ProducerLoad {
+        &self.load
+    }
+
+    /// Whether it still writes new records.
+    pub fn is_producing(&self, now: Instant) -> bool {
+        now < self.load.until
+    }
+
+    /// Records without a result yet.
+    pub fn unfinished(&self) -> usize {
+        self.client.pending_count()
+    }
+
+    pub(super) fn is_done(&self, now: Instant) -> bool {
+        !self.is_producing(now) && self.unfinished() == 0
+    }
+
+    pub(super) fn next_wake(&self) -> Option<Instant> {
+        (self.next_at < self.load.until).then_some(self.next_at)
+    }
+
+    /// Writes the records that are due. `is_calling`: a request of its machine waits for a response.
+    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime, is_calling: bool) {
+        if !self.is_producing(now) || now < self.next_at {
+            return;
+        }
+        self.next_at = now.plus_millis(self.load.interval_ms);
+        if self.renews_at.is_some_and(|at| at <= now) {
+            if self.unfinished() > 0 || is_calling {
+                // It first finishes what is in flight: the next machine would take a response for one to its own request.
+                return;
+            }
+            self.client = Producer::new(producer_options(&self.load));
+            // Records that the previous producer gave up can still arrive: two producers have no order.
+            (self.id, self.is_new) = (LoadId(self.id.0 + (1 << 32)), true);
+            self.in_flight.clear();
+            self.plan_renewal(now);
+        }
+        if self.in_flight.len() >= IN_FLIGHT_MAX {
+            return;
+        }
+        let key = self.rng.below(KEYS);
+        let partitions = u64::try_from(self.load.partitions).expect("a few partitions");
+        // Keys alone do not reach all partitions of a small topic evenly.
+        let chosen = self.rng.chance(1, 3).then(|| self.rng.below(partitions));
+        let partition = chosen.map(|partition| i32::try_from(partition).expect("a few partitions"));
+        for _ in 0..self.rng.range(1, BURST_MAX) {
+            self.number += 1;
+            let is_tombstone = self.load.is_compacted && self.rng.chance(1, 8);
+            let tag = RecordTag { load: self.id, number: self.number }.to_string();
+            let record = ProducerRecord {
+                topic: self.load.topic.clone(),
+                partition,
+                key: Some(Bytes::from(format!("key-{key}"))),
+                value: (!is_tombstone)
+                    .then(|| Bytes::from(format!("{}/{}", self.id.0 & u64::from(u32::MAX), self.number))),
+                headers: vec![(TAG_HEADER.to_owned(), Some(Bytes::from(tag)))],
+                timestamp_ms: wall.0,
+            };
+            let sent = self.client.send(now.as_millis(), record);
+            self.in_flight.insert(sent, self.number);
+        }
+    }
+
+    pub(super) fn collect_results(&mut self, ledger: &mut Ledger, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+        self.register_load(ledger);
+        for delivery in self.client.take_deliveries() {
+            let Some(number) = self.in_flight.remove(&delivery.record) else { continue };
+            let Some(partition) = &delivery.partition else { continue };
+            match &delivery.outcome {
+                Ok(offset) if self.load.acks == Acks::All && *offset >= 0 => {
+                    if self.load.is_tracked {
+                        ledger.on_acked(RecordTag { load: self.id, number }, partition, *offset);
+                    }
+                    self.record_ack(partition, *offset, delivery.crc, trace);
+                }
+                Ok(_) => {}
+                Err(error) => {
+                    trace(format_args!("gives up record {number} for {partition}: {error}"));
+                    self.on_delivery_error(&delivery, error);
+                }
+            }
+        }
+    }
+
+    /// Adds an acknowledged record: those of a batch come one after another.
+    fn record_ack(
+        &mut self,
+        partition: &TopicPartition,
+        offset: i64,
+        crc: Option<u32>,
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
+        let Some(crc) = crc else { return };
+        if let Some(last) = self.acked.last_mut()
+            && (last.partition, last.crc, last.base_offset + i64::from(last.count))
+                == (partition.partition, crc, offset)
+        {
+            last.count += 1;
+            return;
+        }
+        trace(format_args!("acked {partition} at {offset}"));
+        self.acked.push(AckedBatch { partition: partition.partition, base_offset: offset, count: 1, crc });
+    }
+
+    fn on_delivery_error(&mut self, delivery: &DeliveryReport, error: &DeliveryError) {
+        let is_a_bug = matches!(
+            error,
+            DeliveryError::Rejected(
+                ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId | ErrorCode::InvalidProducerEpoch
+            )
+        );
+        if is_a_bug {
+            let what = format!("an idempotent producer that repeats faithfully got {error} ({delivery:?})");
+            self.violation.get_or_insert(what);
+        }
+    }
+}
+
+fn producer_options(load: &ProducerLoad) -> ProducerOptions {
+    ProducerOptions {
+        acks: match load.acks {
+            Acks::All => -1,
+            Acks::Leader => 1,
+            Acks::None => 0,
+        },
+        delivery_timeout_ms: load.delivery_timeout_ms,
+        request_timeout_ms: REQUEST_TIMEOUT_MS,
+        retry_backoff_ms: load.retry_backoff_ms,
+        creates_topics: false,
+        ..ProducerOptions::default()
+    }
+}

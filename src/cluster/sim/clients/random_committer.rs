@@ -1,0 +1,217 @@
+//! A client without a group membership that commits and deletes offsets of a group at random: directly, or in
+//! transactions that commit or abort. No particular result is expected, but the coordinator's state has to match its
+//! log in any order of these requests.
+
+use super::RANDOM_COMMITS_GROUP;
+use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use kafka_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
+use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::member::OffsetAndEpoch;
+use kafkarium_client::metadata::{TopicPartition, topic_name};
+use kafkarium_client::transaction::{GroupOffsets, Transaction, TransactionOptions, TransactionalProducer};
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+
+/// A client repeats an unanswered request after this time, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 1_500;
+/// After this long an open transaction is aborted, in milliseconds.
+const TRANSACTION_TIMEOUT_MS: i32 = 3_000;
+/// Wait before a retry, in milliseconds.
+const RETRY_BACKOFF_MS: u64 = 50;
+/// The longest pause between two commits, in milliseconds.
+const PAUSE_MS_MAX: u64 = 40;
+/// The largest offset.
+const OFFSET_MAX: u64 = 1_000;
+
+/// Single commits and deletions, without transactions.
+#[derive(Debug, Clone, Default)]
+struct PlainCommitter {
+    coordinator: Option<BrokerId>,
+    pending: Option<Request>,
+    /// The call that is under way, and whether it asks for the coordinator.
+    call: Option<(u64, bool)>,
+    last_call: u64,
+    not_before_ms: u64,
+    addresses: Vec<(BrokerId, String, u16)>,
+}
+
+impl PlainCommitter {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+        let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else { return output };
+        if now_ms < self.not_before_ms {
+            output.wake_at(self.not_before_ms);
+            return output;
+        }
+        self.last_call += 1;
+        let (to, request) = match self.coordinator {
+            Some(coordinator) => (RequestTarget::Broker(coordinator), pending.clone()),
+            None => {
+                let keys = vec![StrBytes::from_static_str(RANDOM_COMMITS_GROUP)];
+                (
+                    RequestTarget::Any,
+                    Request::FindCoordinator(FindCoordinatorRequest::default().with_coordinator_keys(keys)),
+                )
+            }
+        };
+        self.call = Some((self.last_call, self.coordinator.is_none()));
+        let (id, timeout_ms) = (self.last_call, REQUEST_TIMEOUT_MS);
+        output.requests.push(OutgoingRequest { id, to, request, timeout_ms, expects_response: true });
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        let Some((_, finds_coordinator)) = self.call.take_if(|(sent, _)| *sent == call) else { return };
+        self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
+        match result {
+            RequestResult::Response(response) => match *response {
+                Response::FindCoordinator(found) if finds_coordinator => {
+                    let found = found.coordinators.into_iter().find(|found| found.error_code == 0);
+                    if let Some(found) = found {
+                        let broker = BrokerId(found.node_id.0);
+                        self.addresses.push((broker, found.host.to_string(), u16::try_from(found.port).unwrap_or(0)));
+                        self.coordinator = Some(broker);
+                        self.not_before_ms = now_ms;
+                    }
+                }
+                // Done or refused: the next one may go elsewhere.
+                Response::OffsetCommit(done) => {
+                    let mut parts = done.topics.iter().flat_map(|topic| &topic.partitions);
+                    self.finish_request(parts.all(|part| part.error_code == 0));
+                }
+                Response::OffsetDelete(done) => self.finish_request(done.error_code == 0),
+                _ => self.finish_request(false),
+            },
+            RequestResult::Failed(_) => self.coordinator = None,
+        }
+    }
+
+    fn finish_request(&mut self, succeeded: bool) {
+        self.pending = None;
+        if !succeeded {
+            self.coordinator = None;
+        }
+    }
+}
+
+/// A simulated client that commits and deletes a group's offsets at random, with and without transactions.
+#[derive(Debug, Clone)]
+pub struct RandomCommitter {
+    topic: String,
+    partitions: i32,
+    rng: Prng,
+    committer: PlainCommitter,
+    producer: TransactionalProducer,
+    next_at: Instant,
+    pub(super) until: Instant,
+}
+
+impl RandomCommitter {
+    /// A client that has committed nothing; the topic has so many partitions.
+    pub fn new(topic: &str, partitions: i32, (from, until): (Instant, Instant), rng: Prng) -> RandomCommitter {
+        let options = TransactionOptions {
+            transactional_id: RANDOM_COMMITS_GROUP.to_owned(),
+            transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+            request_timeout_ms: REQUEST_TIMEOUT_MS,
+            retry_backoff_ms: RETRY_BACKOFF_MS,
+        };
+        RandomCommitter {
+            topic: topic.to_owned(),
+            partitions,
+            rng,
+            committer: PlainCommitter::default(),
+            producer: TransactionalProducer::new(options),
+            next_at: from,
+            until,
+        }
+    }
+
+    pub(super) fn is_done(&self, now: Instant) -> bool {
+        now >= self.until && self.committer.pending.is_none() && !self.producer.is_busy()
+    }
+
+    pub(super) fn next_wake(&self) -> Option<Instant> {
+        (self.next_at < self.until).then_some(self.next_at)
+    }
+
+    pub(super) fn prepare(&mut self, now: Instant) {
+        _ = self.producer.take_outcome();
+        if now < self.next_at || now >= self.until {
+            return;
+        }
+        self.next_at = now.plus_millis(self.rng.range(1, PAUSE_MS_MAX));
+        let partitions = u64::try_from(self.partitions).expect("a few partitions");
+        let partition = i32::try_from(self.rng.below(partitions)).expect("a few partitions");
+        let offset = i64::try_from(self.rng.below(OFFSET_MAX)).expect("a small offset");
+        if !self.producer.is_busy() && self.rng.chance(1, 2) {
+            let position = OffsetAndEpoch { offset, leader_epoch: -1 };
+            let offsets = GroupOffsets {
+                group: RANDOM_COMMITS_GROUP.to_owned(),
+                member: String::new(),
+                instance: None,
+                generation: -1,
+                positions: BTreeMap::from([(TopicPartition::new(&self.topic, partition), position)]),
+            };
+            let commits = self.rng.chance(2, 3);
+            self.producer.begin(Transaction { records: Vec::new(), offsets: Some(offsets), commits });
+        }
+        if self.committer.pending.is_none() && self.rng.chance(1, 2) {
+            let deletes = self.rng.chance(1, 6);
+            let request = if deletes { self.delete_request(partition) } else { self.commit_request(partition, offset) };
+            self.committer.pending = Some(request);
+        }
+    }
+
+    fn commit_request(&self, partition: i32, offset: i64) -> Request {
+        let part = OffsetCommitRequestPartition::default()
+            .with_partition_index(partition)
+            .with_committed_offset(offset)
+            .with_committed_metadata(Some(StrBytes::from_static_str("")));
+        let topic = OffsetCommitRequestTopic::default().with_name(topic_name(&self.topic)).with_partitions(vec![part]);
+        Request::OffsetCommit(
+            OffsetCommitRequest::default()
+                .with_group_id(GroupId(StrBytes::from_static_str(RANDOM_COMMITS_GROUP)))
+                .with_generation_id_or_member_epoch(-1)
+                .with_topics(vec![topic]),
+        )
+    }
+
+    fn delete_request(&self, partition: i32) -> Request {
+        let part = OffsetDeleteRequestPartition::default().with_partition_index(partition);
+        let topic = OffsetDeleteRequestTopic::default().with_name(topic_name(&self.topic)).with_partitions(vec![part]);
+        Request::OffsetDelete(
+            OffsetDeleteRequest::default()
+                .with_group_id(GroupId(StrBytes::from_static_str(RANDOM_COMMITS_GROUP)))
+                .with_topics(vec![topic]),
+        )
+    }
+}
+
+impl Client for RandomCommitter {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let mut output = self.producer.poll(now_ms);
+        let mut plain = self.committer.poll(now_ms);
+        // Each numbers its own calls: even ids are the producer's.
+        output.requests.iter_mut().for_each(|call| call.id *= 2);
+        plain.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
+        output.requests.append(&mut plain.requests);
+        output.addresses.append(&mut plain.addresses);
+        if let Some(at_ms) = plain.wake_at_ms {
+            output.wake_at(at_ms);
+        }
+        output
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        if call.is_multiple_of(2) {
+            self.producer.on_result(now_ms, call / 2, result);
+        } else {
+            self.committer.on_result(now_ms, call / 2, result);
+        }
+    }
+}

@@ -1,0 +1,254 @@
+//! A member of a share group (KIP-932) that leaves, loses its connections, or is replaced by another member while it
+//! still holds records. It accepts most records and releases some. For others it sends no acknowledgement, or one that
+//! is too late.
+//!
+//! Invariant: after a certain time it stays and accepts every record, so that the group reaches the end.
+//!
+//! Not here: the guarantees of share groups (`check/share_groups`).
+
+use super::{ClientContext, SimClientId};
+use kafkarium_client::Client;
+use kafkarium_client::share::{
+    AckOutcome, AckResult, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions,
+};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+
+/// The longest wait of a fetch, in milliseconds.
+const FETCH_MAX_WAIT_MS: u32 = 300;
+/// A client repeats an unanswered request after this time, in milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 1_500;
+/// It gets about so many records at once.
+const RECORDS_MAX: i32 = 20;
+/// A member that left returns after this time, in milliseconds.
+const REJOIN_DELAY_MS: u64 = 400;
+/// Longer than any run, in milliseconds.
+const NEVER_MS: u64 = 1 << 40;
+
+/// The settings of a share group's member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShareMemberConfig {
+    pub group: String,
+    /// The topic that it reads.
+    pub topic: String,
+    /// How long it processes records at most, in milliseconds.
+    pub work_ms: u64,
+    /// Whether it fetches more records before it has acknowledged all.
+    pub reads_ahead: bool,
+    /// How long it holds a record at most, in milliseconds, before others get it.
+    pub lock_ms: u64,
+    /// It is a member for about this long, in milliseconds; `None`: it stays.
+    pub membership_ms: Option<u64>,
+    /// When it first joins.
+    pub from: Instant,
+    /// From then on it stays.
+    pub until: Instant,
+}
+
+/// A simulated member of a share group that accepts, releases or ignores the records it gets.
+#[derive(Debug, Clone)]
+pub struct SimShareMember {
+    /// Its settings.
+    pub config: ShareMemberConfig,
+    client: SimClientId,
+    rng: Prng,
+    consumer: Option<ShareConsumer>,
+    last_call: u64,
+    starts: u32,
+    /// When it joins or leaves next.
+    next_change_at: Instant,
+    is_retired: bool,
+    /// Its planned acknowledgements, with times.
+    planned_acks: Vec<(Instant, AcquiredRange, AcknowledgeType)>,
+    pub(super) violation: Option<String>,
+    /// All deliveries to it, in order.
+    pub delivered: Vec<AcquiredRange>,
+    /// Results of its acknowledgements, in order.
+    pub settled: Vec<AckResult>,
+}
+
+impl SimShareMember {
+    /// A member that has not joined yet.
+    pub fn new(client: SimClientId, config: ShareMemberConfig, rng: Prng) -> SimShareMember {
+        let next_change_at = config.from;
+        SimShareMember {
+            config,
+            client,
+            rng,
+            consumer: None,
+            last_call: 0,
+            starts: 0,
+            next_change_at,
+            is_retired: false,
+            planned_acks: Vec::new(),
+            violation: None,
+            delivered: Vec::new(),
+            settled: Vec::new(),
+        }
+    }
+
+    /// The records it has not acknowledged.
+    pub fn held(&self) -> &[AcquiredRange] {
+        self.consumer.as_ref().map_or(&[], ShareConsumer::unacknowledged)
+    }
+
+    /// Makes it leave its group for good.
+    pub fn retire(&mut self) {
+        self.is_retired = true;
+    }
+
+    /// Whether it has to leave for good.
+    pub fn is_retired(&self) -> bool {
+        self.is_retired
+    }
+
+    /// What it still has to do. Only the brokers know whether its group is done with all records.
+    pub(super) fn pending_work(&self, now: Instant) -> Option<String> {
+        if self.is_retired {
+            return self.consumer.is_some().then(|| format!("to leave {}", self.config.group));
+        }
+        (now < self.config.until).then(|| "time left as a member of a share group".to_owned())
+    }
+
+    pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
+        self.consumer.as_mut().map(|consumer| consumer as &mut dyn Client)
+    }
+
+    pub(super) fn next_wake(&self) -> Option<Instant> {
+        if self.is_retired {
+            return None;
+        }
+        let change =
+            (self.consumer.is_none() || self.next_change_at < self.config.until).then_some(self.next_change_at);
+        self.planned_acks.iter().map(|(at, ..)| *at).chain(change).min()
+    }
+
+    pub(super) fn prepare(&mut self, now: Instant) {
+        if self.is_retired {
+            if let Some(consumer) = &mut self.consumer {
+                consumer.leave();
+            }
+            return;
+        }
+        if self.next_change_at <= now {
+            self.join_or_leave(now);
+        }
+        let due: Vec<(Instant, AcquiredRange, AcknowledgeType)> =
+            self.planned_acks.extract_if(.., |(at, ..)| *at <= now).collect();
+        let Some(consumer) = &mut self.consumer else { return };
+        for (_, delivery, ack_type) in due {
+            consumer.acknowledge(&delivery, ack_type);
+        }
+        consumer.set_full(!self.config.reads_ahead && !self.planned_acks.is_empty());
+    }
+
+    fn join_or_leave(&mut self, now: Instant) {
+        let membership_ms = self
+            .config
+            .membership_ms
+            .map_or(NEVER_MS, |membership_ms| self.rng.range(membership_ms / 2, membership_ms * 2));
+        self.next_change_at = now.plus_millis(membership_ms);
+        let is_over = now >= self.config.until;
+        match &mut self.consumer {
+            None => self.start_client(),
+            Some(_) if is_over => self.next_change_at = now.plus_millis(NEVER_MS),
+            Some(consumer) => match self.rng.below(3) {
+                0 => consumer.leave(),
+                // Its connections end, and it returns soon.
+                1 => self.stop_client(now),
+                // Another member takes over its connections without a leave.
+                _ => {
+                    self.stop_client(now);
+                    self.next_change_at = now.plus_millis(membership_ms);
+                    self.start_client();
+                }
+            },
+        }
+    }
+
+    fn start_client(&mut self) {
+        self.starts += 1;
+        let options = ShareConsumerOptions {
+            group: self.config.group.clone(),
+            member: format!("{}-{}-{}", self.config.group, self.client.0, self.starts),
+            topics: vec![self.config.topic.clone()],
+            max_wait_ms: FETCH_MAX_WAIT_MS,
+            request_timeout_ms: REQUEST_TIMEOUT_MS,
+            max_records: RECORDS_MAX,
+            keeps_records: false,
+        };
+        self.consumer = Some(ShareConsumer::new(options, self.last_call));
+    }
+
+    fn stop_client(&mut self, now: Instant) {
+        if let Some(consumer) = self.consumer.take() {
+            self.last_call = consumer.last_call();
+            self.settled.extend(consumer.abandon(now.as_millis()));
+        }
+        self.planned_acks.clear();
+        self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
+    }
+
+    pub(super) fn collect_results(&mut self, cx: &ClientContext, trace: &mut dyn FnMut(std::fmt::Arguments)) {
+        let now = cx.now;
+        let Some(consumer) = &mut self.consumer else { return };
+        let (delivered, settled, errors) =
+            (consumer.take_acquired(), consumer.take_ack_results(), consumer.take_errors());
+        let has_left = consumer.has_left();
+        if let Some(error) = errors.into_iter().next() {
+            self.violation.get_or_insert(format!("a member of a share group got {error}"));
+        }
+        for AckResult { range, ack_type, outcome: fate, .. } in &settled {
+            let outcome = match fate {
+                AckOutcome::Stored => "stored",
+                AckOutcome::Invalid => "rejected",
+                AckOutcome::Unknown => "unknown",
+            };
+            let (first, last, partition, kind) = (range.first, range.last, &range.partition, *ack_type as i8);
+            trace(format_args!("acknowledges {first} to {last} of {partition} with type {kind}: {outcome}"));
+        }
+        self.settled.extend(settled);
+        for range in &delivered {
+            trace(format_args!(
+                "is given {} to {} of {} for the {}. time",
+                range.first, range.last, range.partition, range.delivery_count
+            ));
+            self.plan_ack(now, range);
+        }
+        self.delivered.extend(delivered);
+        if has_left {
+            self.stop_client(now);
+        }
+    }
+
+    /// Plans its acknowledgement of new records.
+    fn plan_ack(&mut self, now: Instant, delivery: &AcquiredRange) {
+        if now >= self.config.until {
+            return self.planned_acks.push((now.plus_millis(1), delivery.clone(), AcknowledgeType::Accept));
+        }
+        let at = now.plus_millis(self.rng.range(1, self.config.work_ms));
+        match self.rng.below(20) {
+            // No acknowledgement: others get them after the lock.
+            0 => {}
+            1 => {
+                let late = now.plus_millis(self.rng.range(self.config.lock_ms, 2 * self.config.lock_ms));
+                self.planned_acks.push((late, delivery.clone(), AcknowledgeType::Accept));
+            }
+            2 => self.planned_acks.push((at, delivery.clone(), AcknowledgeType::Release)),
+            3 if delivery.first < delivery.last => {
+                let middle = delivery.first + (delivery.last - delivery.first) / 2;
+                self.planned_acks.push((
+                    at,
+                    AcquiredRange { last: middle, ..delivery.clone() },
+                    AcknowledgeType::Accept,
+                ));
+                self.planned_acks.push((
+                    at,
+                    AcquiredRange { first: middle + 1, ..delivery.clone() },
+                    AcknowledgeType::Release,
+                ));
+            }
+            _ => self.planned_acks.push((at, delivery.clone(), AcknowledgeType::Accept)),
+        }
+    }
+}

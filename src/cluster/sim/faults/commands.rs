@@ -1,0 +1,81 @@
+//! Faults as commands of the command language, for plans and for the trace.
+
+use crate::sim::faults::disks::SimDiskFault;
+use crate::sim::faults::links::{LinkFault, MIN_EXTRA_DELAY};
+use crate::sim::faults::{SimFault, corruption};
+use kafkarium_command::values::{ApiName, ByteRate, ByteSize, LinkSpec, Percentage, Skew};
+use kafkarium_command::{
+    BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropCommand, LinkCommand, MessageDirection,
+    MessageKind,
+};
+use kafkarium_protocol::ids::BrokerId;
+use std::time::Duration;
+
+/// A fault's line, in a cluster of so many brokers.
+pub fn line_of(fault: SimFault, brokers: i32) -> String {
+    match fault {
+        SimFault::Disk(broker, SimDiskFault::Damage(damage, place)) => corruption::format_line(broker, damage, place),
+        fault => command_of(fault, brokers).to_string(),
+    }
+}
+
+/// The command for a fault.
+fn command_of(fault: SimFault, brokers: i32) -> Command {
+    let who = |id| BrokerSelector::Ids(vec![id]);
+    let all = || (1..=brokers).map(BrokerId).collect::<Vec<_>>();
+    let link = |from, to, one_way| LinkSpec { from, to, one_way };
+    match fault {
+        SimFault::Kill(id) => Command::Kill { who: who(id) },
+        SimFault::PowerLoss(id) => Command::Powerloss { who: who(id) },
+        SimFault::Wipe(id) => Command::Wipe { who: who(id) },
+        SimFault::Stop(id) => Command::Stop { who: who(id) },
+        SimFault::Suspend(id) => Command::Suspend { who: who(id) },
+        SimFault::Resume(id) => Command::Resume { who: who(id) },
+        SimFault::Start(id) => Command::Start { who: who(id) },
+        SimFault::CutOneWay(from, to) => Command::Link(LinkCommand::Cut { link: link(vec![from], vec![to], true) }),
+        SimFault::Cut(a, b) => Command::Link(LinkCommand::Cut { link: link(vec![a], vec![b], false) }),
+        SimFault::Isolate(id) => Command::Link(LinkCommand::Cut { link: link(vec![id], all(), false) }),
+        SimFault::Slow(from, to, us) => Command::Link(LinkCommand::Delay {
+            link: link(vec![from], vec![to], true),
+            by: Duration::ZERO,
+            jitter: Some(Duration::from_micros(us)),
+        }),
+        SimFault::HealOneWay(from, to) => Command::Link(LinkCommand::Heal { link: link(vec![from], vec![to], true) }),
+        SimFault::HealLinks => Command::Link(LinkCommand::Heal { link: link(all(), all(), false) }),
+        SimFault::Disk(id, fault) => Command::Disk(match fault {
+            SimDiskFault::Slow(us) => DiskCommand::Slow { who: who(id), by: Duration::from_micros(us) },
+            SimDiskFault::Full => DiskCommand::Full { who: who(id) },
+            SimDiskFault::Fail => DiskCommand::Fail { who: who(id) },
+            // The nearest command.
+            SimDiskFault::DamageTail | SimDiskFault::Damage(..) => {
+                DiskCommand::Corrupt { who: who(id), partition: None, offset: None }
+            }
+            SimDiskFault::Heal => DiskCommand::Heal { who: who(id) },
+        }),
+        SimFault::Link(from, to, fault) => Command::Link(link_command_of(link(vec![from], vec![to], true), fault)),
+        SimFault::DropNext { broker, api, of_responses } => {
+            let direction = if of_responses { MessageDirection::Response } else { MessageDirection::Request };
+            let traffic = MessageKind { direction, api: ApiName(api) };
+            Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 })
+        }
+        SimFault::Skew(id, millis) => {
+            Command::Clock(ClockCommand::Skew(ClockSkew { brokers: who(id), skew: Skew { millis } }))
+        }
+        SimFault::KillAll => Command::Kill { who: BrokerSelector::Ids(all()) },
+    }
+}
+
+fn link_command_of(link: LinkSpec, fault: LinkFault) -> LinkCommand {
+    match fault {
+        LinkFault::Stop => LinkCommand::Cut { link },
+        // `SimFault::Slow` is written without a delay.
+        LinkFault::Late(us) => {
+            LinkCommand::Delay { link, by: MIN_EXTRA_DELAY, jitter: Some(Duration::from_micros(us)) }
+        }
+        LinkFault::Lose(per_million) => LinkCommand::Lose { link, share: Percentage { per_million } },
+        LinkFault::Reorder(per_million) => LinkCommand::Reorder { link, share: Percentage { per_million } },
+        LinkFault::Hold => LinkCommand::Hold { link },
+        LinkFault::Narrow(bytes_per_s) => LinkCommand::Throttle { link, rate: ByteRate(ByteSize(bytes_per_s)) },
+        LinkFault::Heal => LinkCommand::Heal { link },
+    }
+}

@@ -1,0 +1,189 @@
+//! Plans the loss of synced data from a seed: a record in a log, a part of the journal with votes, a batch that is
+//! damaged when it is read, or everything; on one broker, or on one of several that were killed at the same time. The
+//! nemesis decides when a voter loses its votes.
+//!
+//! Invariants: a third of all seeds have such damage, and each leaves out some kinds. A random generator of its own
+//! keeps the other faults of a seed unchanged. Only data that all other replicas have is damaged, batches only on one
+//! broker per seed, and votes of one voter at a time.
+//!
+//! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss (`faults/disks`).
+
+use crate::sim::faults::disks::SimDiskFault;
+use crate::sim::faults::links;
+use crate::sim::faults::{FaultPlan, SimFault, can_elect_without, is_healthy_except};
+use crate::sim::world::disk::DamageKind;
+use crate::sim::world::{PowerState, SimNode, World};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+
+/// Time between two, in milliseconds.
+const INTERVAL_MS_MIN: u64 = 1_500;
+const INTERVAL_MS_MAX: u64 = 8_000;
+/// How long a broker is down, in milliseconds.
+const DOWN_MS_MIN: u64 = 20;
+const DOWN_MS_MAX: u64 = 2_000;
+/// How much later than the first the others start, in milliseconds: each may be the last to register.
+const START_DELAY_MS_MAX: u64 = 900;
+/// How long a restarted broker runs before it is killed again, in milliseconds: this interrupts its recovery.
+const SHORT_RUN_MS_MAX: u64 = 400;
+
+/// Adds damage to a plan.
+pub(in crate::sim) fn plan_faults(
+    plan: &mut FaultPlan,
+    mut rng: Prng,
+    brokers: &[BrokerId],
+    from: Instant,
+    until: Instant,
+) {
+    if !rng.chance(1, 3) {
+        return;
+    }
+    let mut on = || rng.chance(2, 3);
+    let kinds = [
+        (DamageKind::Record, on()),
+        (DamageKind::Stretch, on()),
+        (DamageKind::Everything, on()),
+        (DamageKind::Batch, on()),
+    ];
+    let kinds: Vec<DamageKind> = kinds.into_iter().filter(|(_, on)| *on).map(|(damage, _)| damage).collect();
+    let with_batches = *rng.pick(brokers).expect("a cluster has brokers");
+    let mut at = from;
+    loop {
+        at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+        let Some(damage) = rng.pick(&kinds).copied().filter(|_| at < until) else { return };
+        let position = u32::try_from(rng.range(0, u64::from(u32::MAX))).expect("32 bits");
+        let kills_all = rng.chance(1, 2);
+        let broker = match damage {
+            DamageKind::Batch => with_batches,
+            _ => *rng.pick(brokers).expect("a cluster has brokers"),
+        };
+        let loss = SimFault::Disk(broker, SimDiskFault::Damage(damage, position));
+        if damage == DamageKind::Batch && rng.chance(1, 2) {
+            plan.faults.push((at, loss));
+            continue;
+        }
+        let back = at.plus_millis(rng.range(DOWN_MS_MIN, DOWN_MS_MAX)).min(until);
+        if !kills_all && rng.chance(1, 4) {
+            // After a controlled shutdown, if it is complete by then.
+            plan.faults.extend([(at, SimFault::Stop(broker)), (back, loss), (back, SimFault::Start(broker))]);
+            continue;
+        }
+        let end = if kills_all { SimFault::KillAll } else { SimFault::Kill(broker) };
+        plan.faults.extend([(at, end), (at, loss)]);
+        let down = brokers.iter().copied().filter(|other| kills_all || *other == broker);
+        let starts: Vec<(Instant, BrokerId)> =
+            down.map(|broker| (back.plus_millis(rng.range(0, START_DELAY_MS_MAX)).min(until), broker)).collect();
+        plan.faults.extend(starts.iter().map(|(at, broker)| (*at, SimFault::Start(*broker))));
+        let started = starts.iter().find(|(_, started)| *started == broker).map(|(at, _)| *at);
+        if let Some(started) = started.filter(|_| rng.chance(1, 3)) {
+            let end = started.plus_millis(rng.range(1, SHORT_RUN_MS_MAX));
+            let again = end.plus_millis(rng.range(1, 100)).min(until);
+            plan.faults.extend([(end.min(until), SimFault::Kill(broker)), (again, SimFault::Start(broker))]);
+        }
+    }
+}
+
+/// Whether all other replicas have the lost data.
+pub(in crate::sim) fn is_allowed(world: &World, broker: BrokerId, damage: DamageKind) -> bool {
+    let is_down = |node: &SimNode| node.power == PowerState::Off;
+    if damage == DamageKind::Quorum {
+        return world.nodes.get(&broker).is_some_and(is_down) && others_have_votes(world, broker);
+    }
+    if damage != DamageKind::Batch && !world.nodes.get(&broker).is_some_and(is_down) {
+        return false;
+    }
+    let died_healthy = |node: &SimNode| is_down(node) && node.died_healthy_at == Some(world.now);
+    let are_healthy =
+        || !links::any_link_broken(world) && is_healthy_except(world, &[broker]) && can_elect_without(world, broker);
+    world.nodes.values().all(died_healthy) || are_healthy()
+}
+
+/// Whether all other voters have their votes: then one may lose its own, if another that voted returns.
+fn others_have_votes(world: &World, broker: BrokerId) -> bool {
+    world.nodes.iter().all(|(id, node)| {
+        let has_its_disk = |voter: &DirectoryId| *voter == node.config.directory;
+        *id == broker || !node.has_lost_records && node.config.initial_voters.get(id).is_none_or(has_its_disk)
+    })
+}
+
+pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, damage: DamageKind, position: u32) {
+    let Some(node) = world.nodes.get_mut(&broker) else { return };
+    let is_down = node.power == PowerState::Off;
+    if !node.disk.inject_damage(damage, position, is_down) {
+        return;
+    }
+    node.has_lost_records |= is_down;
+    if is_down && damage != DamageKind::Quorum {
+        node.power_losses += 1;
+    } else {
+        // The broker and its data are unaffected until it finds the damage.
+        *world.counts.entry(summary_label(damage)).or_default() += 1;
+    }
+}
+
+/// Its name in a run's summary.
+pub(in crate::sim) fn summary_label(damage: DamageKind) -> &'static str {
+    match damage {
+        DamageKind::Record => "records damaged",
+        DamageKind::Stretch => "stretches damaged",
+        DamageKind::Quorum => "promises forgotten",
+        DamageKind::Batch => "batches damaged",
+        DamageKind::Everything => "stores lost",
+    }
+}
+
+/// The names in a plan.
+const NAMES: [(&str, DamageKind); 5] = [
+    ("record", DamageKind::Record),
+    ("stretch", DamageKind::Stretch),
+    ("quorum", DamageKind::Quorum),
+    ("batch", DamageKind::Batch),
+    ("everything", DamageKind::Everything),
+];
+
+/// A line of a plan: the command language has no command for it.
+pub(in crate::sim) fn format_line(broker: BrokerId, damage: DamageKind, position: u32) -> String {
+    let (token, _) = NAMES.iter().find(|(_, named)| *named == damage).expect("every kind has a name");
+    format!("damage {broker} {token} {position}")
+}
+
+/// Reads [`format_line()`].
+pub(in crate::sim) fn parse_line(line: &str) -> Option<SimFault> {
+    let mut tokens = line.strip_prefix("damage ")?.split(' ');
+    let broker = BrokerId(tokens.next()?.parse().ok()?);
+    let token = tokens.next()?;
+    let (_, damage) = NAMES.iter().find(|(name, _)| *name == token)?;
+    let position = tokens.next()?.parse().ok()?;
+    tokens.next().is_none().then_some(SimFault::Disk(broker, SimDiskFault::Damage(*damage, position)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::run::{self, SimOptions};
+
+    fn has_damage(seed: u64) -> bool {
+        let brokers = [BrokerId(1), BrokerId(2), BrokerId(3)];
+        let (from, until) = (Instant::from_millis(1_000), Instant::from_millis(20_000));
+        let mut plan = FaultPlan::default();
+        plan_faults(&mut plan, Prng::new(seed).fork("damages"), &brokers, from, until);
+        !plan.faults.is_empty()
+    }
+
+    /// `DAMAGED_SEEDS=100` runs more of them.
+    #[test]
+    fn seeds_with_damaged_disks_keep_every_rule() {
+        let seed_count =
+            std::env::var("DAMAGED_SEEDS").ok().map_or(2, |count| count.parse().expect("a number of seeds"));
+        let mut counts = std::collections::BTreeMap::new();
+        for seed in (1..).filter(|seed| has_damage(*seed)).take(seed_count) {
+            let report = run::run(SimOptions::for_seed(seed));
+            assert!(report.failure.is_none(), "seed {seed}: {}", report.failure.expect("one"));
+            for (name, count) in report.counts {
+                *counts.entry(name).or_insert(0) += count;
+            }
+        }
+        assert!(counts.contains_key("damaged logs"), "{counts:?}");
+    }
+}

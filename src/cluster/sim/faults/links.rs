@@ -1,0 +1,260 @@
+//! Plans faults of links, messages, clocks and the whole process from a seed: long delays, loss, messages that are held
+//! and released together, low throughput, faults between brokers and clients, lost requests and responses of one API,
+//! jumping wall clocks, and a kill of all brokers.
+//!
+//! Invariants: each seed leaves out some kinds, and half of the seeds all. A random generator of its own keeps the
+//! other faults of a seed unchanged. A link between brokers fails only where a cut is allowed. Messages between brokers
+//! are lost, never changed. Data of clients is never lost, because TCP sends it again. A message arrives twice only if
+//! the sender has repeated it on a new connection.
+//!
+//! Not here: the effect on a message (`command/link_faults.rs`), cuts and constant delays (`faults`), and links that reorder
+//! (`repeated`).
+
+use crate::sim::faults::{FaultPlan, SimFault, has_complete_replica_without};
+use crate::sim::world::World;
+use kafka_protocol::messages::ApiKey;
+use kafkarium_command::link_faults::{CLIENTS, DropRule, Link, LinkFaults};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use std::time::Duration;
+
+/// Time between two faults, in milliseconds.
+const INTERVAL_MS_MIN: u64 = 200;
+const INTERVAL_MS_MAX: u64 = 5_000;
+/// How long one lasts, in milliseconds.
+const DURATION_MS_MIN: u64 = 20;
+const DURATION_MS_MAX: u64 = 4_000;
+/// The least extra delay on a late link.
+pub const MIN_EXTRA_DELAY: Duration = Duration::from_millis(1);
+/// The most extra delay, in microseconds.
+const DELAY_US_MIN: u64 = 10_000;
+const DELAY_US_MAX: u64 = 1_500_000;
+/// The throughput of a narrow link, in bytes per second.
+const BANDWIDTH_MIN: u64 = 2_000;
+const BANDWIDTH_MAX: u64 = 200_000;
+/// How many of a million messages are lost.
+const LOSS_MIN: u64 = 10_000;
+const LOSS_MAX: u64 = 500_000;
+/// How far a wall clock is off at most, in milliseconds.
+const SKEW_MS_MAX: i64 = 120_000;
+/// APIs whose requests and responses are lost.
+const DROPPED_APIS: [ApiKey; 8] = [
+    ApiKey::Produce,
+    ApiKey::Produce,
+    ApiKey::Fetch,
+    ApiKey::Metadata,
+    ApiKey::InitProducerId,
+    ApiKey::AddPartitionsToTxn,
+    ApiKey::EndTxn,
+    ApiKey::FindCoordinator,
+];
+
+/// A fault of one direction of a link, or its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkFault {
+    /// Nothing passes to or from a client; it waits in the connection.
+    Stop,
+    /// Everything is late, by so many microseconds at most.
+    Late(u64),
+    /// So many of a million messages are lost.
+    Lose(u32),
+    /// So many of a million messages are overtaken by those that follow them.
+    Reorder(u32),
+    /// Messages are held until the link heals, and then arrive in a burst.
+    Hold,
+    /// So many bytes per second pass.
+    Narrow(u64),
+    /// Ends the fault: between brokers a [`SimFault::HealOneWay`] is planned.
+    Heal,
+}
+
+/// The classes of these faults that a seed may turn off.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LinkSwarm {
+    /// Late messages.
+    pub late: bool,
+    /// Lost messages.
+    pub lossy: bool,
+    /// Messages that are held back.
+    pub held: bool,
+    /// Narrow links.
+    pub narrow: bool,
+    /// The links to clients, with the classes above that are on.
+    pub clients: bool,
+    /// Lost requests and responses of one API.
+    pub drops: bool,
+    /// Wall clocks that jump.
+    pub clocks: bool,
+    /// All brokers killed at once.
+    pub process_kills: bool,
+}
+
+impl LinkSwarm {
+    /// A seed's choice.
+    pub fn random(rng: &mut Prng) -> LinkSwarm {
+        let is_there = rng.chance(1, 2);
+        let mut on = || is_there && rng.chance(1, 2);
+        LinkSwarm {
+            late: on(),
+            lossy: on(),
+            held: on(),
+            narrow: on(),
+            clients: on(),
+            drops: on(),
+            clocks: on(),
+            process_kills: on(),
+        }
+    }
+}
+
+/// What a draw decides on.
+#[derive(Clone, Copy)]
+enum DrawnFault {
+    Link(LinkFault),
+    Clients(LinkFault),
+    Drop,
+    Clock,
+    ProcessKill,
+}
+
+/// Adds these faults to a plan.
+pub(in crate::sim) fn plan_faults(
+    plan: &mut FaultPlan,
+    mut rng: Prng,
+    brokers: &[BrokerId],
+    swarm: LinkSwarm,
+    from: Instant,
+    until: Instant,
+) {
+    let mut at = from;
+    loop {
+        at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+        let possible = candidate_faults(swarm, &mut rng);
+        let Some(kind) = rng.pick(&possible).copied().filter(|_| at < until) else { return };
+        let broker = *rng.pick(brokers).expect("a cluster has brokers");
+        let other = *rng.pick(brokers).expect("a cluster has brokers");
+        let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
+        match kind {
+            DrawnFault::Link(fault) if broker != other => {
+                plan.faults.push((at, SimFault::Link(broker, other, fault)));
+                plan.faults.push((back, SimFault::HealOneWay(broker, other)));
+            }
+            DrawnFault::Link(_) => {}
+            DrawnFault::Clients(fault) => {
+                let (from, to) = if rng.chance(1, 2) { (CLIENTS, broker) } else { (broker, CLIENTS) };
+                plan.faults.push((at, SimFault::Link(from, to, fault)));
+                plan.faults.push((back, SimFault::Link(from, to, LinkFault::Heal)));
+            }
+            DrawnFault::Drop => {
+                let (api, of_responses) = (*rng.pick(&DROPPED_APIS).expect("an API"), rng.chance(3, 4));
+                plan.faults.push((at, SimFault::DropNext { broker, api, of_responses }));
+            }
+            DrawnFault::Clock => {
+                let range = SKEW_MS_MAX.unsigned_abs() * 2;
+                let skew_ms = i64::try_from(rng.range(0, range)).expect("a few minutes") - SKEW_MS_MAX;
+                plan.faults.extend([(at, SimFault::Skew(broker, skew_ms)), (back, SimFault::Skew(broker, 0))]);
+            }
+            DrawnFault::ProcessKill => {
+                plan.faults.push((at, SimFault::KillAll));
+                for id in brokers {
+                    // Most return soon, each at its own time, some after every session has expired.
+                    let pause_ms = if rng.chance(2, 3) { rng.range(20, 600) } else { rng.range(600, 5_000) };
+                    plan.faults.push((at.plus_millis(pause_ms).min(until), SimFault::Start(*id)));
+                }
+            }
+        }
+    }
+}
+
+/// The faults that a seed's classes allow.
+fn candidate_faults(swarm: LinkSwarm, rng: &mut Prng) -> Vec<DrawnFault> {
+    let late = LinkFault::Late(rng.range(DELAY_US_MIN, DELAY_US_MAX));
+    let lossy = LinkFault::Lose(u32::try_from(rng.range(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
+    let narrow = LinkFault::Narrow(rng.range(BANDWIDTH_MIN, BANDWIDTH_MAX));
+    let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, LinkFault::Hold), (swarm.narrow, narrow)];
+    let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
+    let mut kinds: Vec<DrawnFault> = links.clone().map(DrawnFault::Link).collect();
+    if swarm.clients {
+        kinds.push(DrawnFault::Clients(LinkFault::Stop));
+        kinds.extend(links.map(DrawnFault::Clients));
+    }
+    let others = [
+        (swarm.drops, DrawnFault::Drop),
+        (swarm.clocks, DrawnFault::Clock),
+        (swarm.process_kills, DrawnFault::ProcessKill),
+    ];
+    kinds.extend(others.into_iter().filter(|(on, _)| *on).map(|(_, kind)| kind));
+    kinds
+}
+
+/// Whether Kafka's guarantees survive a link fault now: a broker without a connection can soon leave ISRs.
+pub(in crate::sim) fn is_allowed(world: &mut World, (from, to): Link, fault: LinkFault) -> bool {
+    let is_harmless = fault == LinkFault::Heal || from == CLIENTS || to == CLIENTS;
+    is_harmless || has_complete_replica_without(world, from) && has_complete_replica_without(world, to)
+}
+
+/// Whether a link between brokers has a fault that can keep messages from arriving.
+pub(in crate::sim) fn any_link_broken(world: &World) -> bool {
+    world.network.has_cuts() || world.links.faulty().any(|((from, to), _)| from != CLIENTS && to != CLIENTS)
+}
+
+pub(in crate::sim) fn inject(world: &mut World, link: Link, fault: LinkFault) {
+    let released = world.links.update_faults(link, |faults| match fault {
+        LinkFault::Stop => faults.is_cut = true,
+        LinkFault::Late(us) => (faults.delay, faults.jitter) = (MIN_EXTRA_DELAY, Duration::from_micros(us)),
+        LinkFault::Lose(per_million) => faults.loss_per_million = per_million,
+        LinkFault::Reorder(per_million) => faults.reordered_per_million = per_million,
+        LinkFault::Hold => faults.is_held = true,
+        LinkFault::Narrow(bytes_per_s) => faults.bytes_per_s = Some(bytes_per_s),
+        LinkFault::Heal => *faults = LinkFaults::default(),
+    });
+    if !released.is_empty() {
+        *world.counts.entry("bursts of held messages").or_default() += 1;
+    }
+    for message in released {
+        world.transmit(link.0, link.1, world.now, message);
+    }
+    world.release_stopped(link);
+}
+
+/// Drops the next request of an API to a broker, or the next response.
+pub(in crate::sim) fn drop_next(world: &mut World, broker: BrokerId, api: ApiKey, of_responses: bool) {
+    world.links.drop_next(DropRule { of_responses, api: format!("{api:?}"), sender: Some(broker), remaining: 1 });
+}
+
+/// Heals the links between brokers, or all links.
+pub(in crate::sim) fn heal(world: &mut World, clients_too: bool) {
+    let of_brokers = |(from, to): Link| from != CLIENTS && to != CLIENTS;
+    let faulty = world.links.faulty().map(|(link, _)| link).filter(|link| clients_too || of_brokers(*link));
+    for link in faulty.collect::<Vec<_>>() {
+        inject(world, link, LinkFault::Heal);
+    }
+}
+
+/// Heals every link and clock. Nothing more is dropped.
+pub(in crate::sim) fn heal_all(world: &mut World) {
+    world.network.heal();
+    heal(world, true);
+    world.links.clear_drops();
+    world.nodes.values_mut().for_each(|node| node.skew_ms = 0);
+}
+
+/// Its name in a run's summary.
+pub(in crate::sim) fn summary_label((from, to): Link, fault: LinkFault) -> &'static str {
+    let is_clients = from == CLIENTS || to == CLIENTS;
+    match (fault, is_clients) {
+        (LinkFault::Stop, _) => "clients' links stopped",
+        (LinkFault::Late(_), false) => "late links",
+        (LinkFault::Late(_), true) => "clients' links late",
+        (LinkFault::Lose(_), false) => "lossy links",
+        (LinkFault::Lose(_), true) => "clients' links lossy",
+        (LinkFault::Reorder(_), false) => "reordering links",
+        (LinkFault::Reorder(_), true) => "clients' links reordering",
+        (LinkFault::Hold, false) => "held links",
+        (LinkFault::Hold, true) => "clients' links held",
+        (LinkFault::Narrow(_), false) => "narrow links",
+        (LinkFault::Narrow(_), true) => "clients' links narrow",
+        (LinkFault::Heal, _) => "links healed",
+    }
+}

@@ -1,0 +1,414 @@
+//! The faults of a run, planned in advance from its seed. Each seed disables whole classes of faults (swarm testing), so that rare combinations of
+//! the others occur.
+//!
+//! The plan never exceeds what Kafka survives by its contract. Only one broker at a time loses power, and only while every partition has its complete
+//! ISR and every other broker runs and is connected, or while its disk has all its records, which makes the power failure equal to a kill. A plan
+//! written by hand can remove this limit (`may-lose-records`).
+
+pub mod commands;
+pub mod corruption;
+pub mod disks;
+pub mod links;
+pub mod nemesis;
+pub mod network_partitions;
+pub mod repeated;
+mod scenarios;
+
+use crate::sim::faults::disks::{DiskSwarm, SimDiskFault};
+use crate::sim::faults::links::{LinkFault, LinkSwarm};
+use crate::sim::world::disk::DiskFailure;
+use crate::sim::world::{self, PowerState, SimEvent, SimNode, StepOutcome, World};
+use kafka_protocol::messages::ApiKey;
+use kafkarium_command::link_faults::{Link, LinkFaults};
+use kafkarium_engine::broker::Broker;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, DirectoryId};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A fault, or its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SimFault {
+    /// kill −9.
+    Kill(BrokerId),
+    /// The machine loses power.
+    PowerLoss(BrokerId),
+    /// The disk is replaced.
+    Wipe(BrokerId),
+    /// A controlled shutdown.
+    Stop(BrokerId),
+    /// SIGSTOP.
+    Suspend(BrokerId),
+    /// SIGCONT.
+    Resume(BrokerId),
+    /// Start again.
+    Start(BrokerId),
+    /// No message passes from the first to the second.
+    CutOneWay(BrokerId, BrokerId),
+    /// No message passes between the two.
+    Cut(BrokerId, BrokerId),
+    /// A broker is cut off from all others.
+    Isolate(BrokerId),
+    /// One direction becomes slow: by so many microseconds at most.
+    Slow(BrokerId, BrokerId, u64),
+    /// Heals the direction from the first to the second.
+    HealOneWay(BrokerId, BrokerId),
+    /// Heals all links between brokers.
+    HealLinks,
+    /// A broker's disk has a fault, or heals.
+    Disk(BrokerId, SimDiskFault),
+    /// The link from the first to the second has a fault, or heals; `CLIENTS` means all clients.
+    Link(BrokerId, BrokerId, LinkFault),
+    /// The next request of an API to a broker is lost, or the next response.
+    DropNext {
+        /// The broker of the request or the response.
+        broker: BrokerId,
+        api: ApiKey,
+        /// Responses, or requests.
+        of_responses: bool,
+    },
+    /// A wall clock is ahead by so many milliseconds from now on.
+    Skew(BrokerId, i64),
+    /// kill −9 of the process that all brokers run in.
+    KillAll,
+}
+
+/// The classes of faults that a seed may turn off.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Swarm {
+    /// kill −9 and restart.
+    pub kills: bool,
+    /// Power loss and restart.
+    pub power_losses: bool,
+    /// Orderly stop and restart.
+    pub stops: bool,
+    /// Suspend and resume.
+    pub suspends: bool,
+    /// Cuts and heals.
+    pub cuts: bool,
+    pub slow_links: bool,
+    pub disks: DiskSwarm,
+    /// Links, single messages, clocks, and the whole process.
+    pub links: LinkSwarm,
+}
+
+impl Swarm {
+    /// A seed's choice.
+    pub fn random(rng: &mut Prng) -> Swarm {
+        let mut on = || rng.chance(1, 2);
+        Swarm {
+            kills: on(),
+            power_losses: on(),
+            stops: on(),
+            suspends: on(),
+            cuts: on(),
+            slow_links: on(),
+            disks: DiskSwarm::default(),
+            links: LinkSwarm::default(),
+        }
+    }
+}
+
+/// The faults of a run, each with its moment, in the order in which they were drawn.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct FaultPlan {
+    pub faults: Vec<(Instant, SimFault)>,
+}
+
+impl FaultPlan {
+    /// Draws faults from one moment to another.
+    pub fn random(mut rng: Prng, brokers: &[BrokerId], swarm: Swarm, from: Instant, until: Instant) -> FaultPlan {
+        let mut plan = FaultPlan::default();
+        let mut at = from;
+        loop {
+            at = at.plus_millis(rng.range(50, 2_500));
+            if at >= until {
+                return plan;
+            }
+            let broker = *rng.pick(brokers).expect("a cluster has brokers");
+            let other = *rng.pick(brokers).expect("a cluster has brokers");
+            let back = at.plus_millis(rng.range(20, 4_000)).min(until);
+            let slow_us = rng.range(1_000, 60_000);
+            let possible = candidate_faults(swarm, broker, other, slow_us);
+            let Some((fault, remedy)) = rng.pick(&possible).copied() else { return plan };
+            plan.faults.extend([(at, fault), (back, remedy)]);
+        }
+    }
+
+    /// Adds replaced disks, in a quarter of all seeds.
+    pub(in crate::sim) fn plan_wipes(&mut self, mut rng: Prng, brokers: &[BrokerId], from: Instant, until: Instant) {
+        if !rng.chance(1, 4) {
+            return;
+        }
+        let mut at = from;
+        loop {
+            at = at.plus_millis(rng.range(1_000, 8_000));
+            if at >= until {
+                return;
+            }
+            let broker = *rng.pick(brokers).expect("a cluster has brokers");
+            let back = at.plus_millis(rng.range(20, 4_000)).min(until);
+            self.faults.extend([(at, SimFault::Wipe(broker)), (back, SimFault::Start(broker))]);
+        }
+    }
+
+    /// Schedules it in a simulated cluster.
+    pub fn schedule(&self, world: &mut World) {
+        for (at, fault) in &self.faults {
+            world.schedule(*at, SimEvent::Fault(Arc::new(*fault)));
+        }
+    }
+}
+
+/// What a seed's classes allow, each fault with what ends it.
+fn candidate_faults(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u64) -> Vec<(SimFault, SimFault)> {
+    let is_pair = broker != other;
+    let kinds = [
+        (swarm.kills, SimFault::Kill(broker), SimFault::Start(broker)),
+        (swarm.power_losses, SimFault::PowerLoss(broker), SimFault::Start(broker)),
+        (swarm.stops, SimFault::Stop(broker), SimFault::Start(broker)),
+        (swarm.suspends, SimFault::Suspend(broker), SimFault::Resume(broker)),
+        (swarm.cuts && is_pair, SimFault::Cut(broker, other), SimFault::HealLinks),
+        (swarm.cuts && is_pair, SimFault::CutOneWay(broker, other), SimFault::HealLinks),
+        (swarm.cuts, SimFault::Isolate(broker), SimFault::HealLinks),
+        (swarm.slow_links && is_pair, SimFault::Slow(broker, other, slow_us), SimFault::HealLinks),
+    ];
+    kinds.into_iter().filter(|(on, _, _)| *on).map(|(_, fault, remedy)| (fault, remedy)).collect()
+}
+
+impl world::InjectableFault for SimFault {
+    fn inject(&self, world: &mut World) -> StepOutcome {
+        inject_if_allowed(world, self)
+    }
+}
+
+fn inject_if_allowed(world: &mut World, fault: &SimFault) -> StepOutcome {
+    let is_allowed = match fault {
+        SimFault::PowerLoss(broker) => {
+            is_healthy(world) || !has_unsynced_data(world, *broker) && has_complete_replica_without(world, *broker)
+        }
+        SimFault::Wipe(broker) => is_healthy(world) && can_elect_without(world, *broker),
+        SimFault::Kill(broker) | SimFault::Stop(broker) | SimFault::Suspend(broker) | SimFault::Isolate(broker) => {
+            has_complete_replica_without(world, *broker)
+        }
+        SimFault::Cut(a, b) | SimFault::CutOneWay(a, b) => {
+            has_complete_replica_without(world, *a) && has_complete_replica_without(world, *b)
+        }
+        SimFault::Disk(broker, fault) => disks::is_allowed(world, *broker, *fault),
+        SimFault::Link(from, to, fault) => links::is_allowed(world, (*from, *to), *fault),
+        SimFault::KillAll => !any_lost_records(world),
+        SimFault::DropNext { .. } | SimFault::Skew(..) => true,
+        SimFault::Start(_)
+        | SimFault::Resume(_)
+        | SimFault::Slow(..)
+        | SimFault::HealOneWay(..)
+        | SimFault::HealLinks => true,
+    };
+    let line = commands::line_of(*fault, world.nodes.keys().last().map_or(0, |last| last.0));
+    if !is_allowed && !world.may_lose_records {
+        world.trace.add_line(world.now, format_args!("refused {line}"));
+        *world.counts.entry("faults refused").or_default() += 1;
+        return StepOutcome::default();
+    }
+    world.trace.add_line(world.now, format_args!("fault {line}"));
+    let before = FaultSnapshot::capture(world);
+    let outcome = apply_fault(world, fault);
+    // Faults without an effect do not count; a dropped message takes effect only later.
+    if matches!(fault, SimFault::DropNext { .. }) || before != FaultSnapshot::capture(world) {
+        *world.counts.entry(summary_label(fault)).or_default() += 1;
+    }
+    outcome
+}
+
+/// What faults change.
+#[derive(PartialEq)]
+struct FaultSnapshot {
+    brokers: Vec<BrokerFaultSnapshot>,
+    network: Vec<(Link, bool, u64)>,
+    links: Vec<(Link, LinkFaults)>,
+}
+
+#[derive(PartialEq)]
+struct BrokerFaultSnapshot {
+    power: PowerState,
+    incarnation: u32,
+    is_shutting_down: bool,
+    directory: DirectoryId,
+    power_losses: u32,
+    skew_ms: i64,
+    write_delay: Duration,
+    disk: Option<DiskFailure>,
+}
+
+impl FaultSnapshot {
+    fn capture(world: &World) -> FaultSnapshot {
+        let broker = |node: &SimNode| BrokerFaultSnapshot {
+            power: node.power,
+            incarnation: node.incarnation,
+            is_shutting_down: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
+            directory: node.config.directory,
+            power_losses: node.power_losses,
+            skew_ms: node.skew_ms,
+            write_delay: node.write_delay,
+            disk: node.disk.fault(),
+        };
+        FaultSnapshot {
+            brokers: world.nodes.values().map(broker).collect(),
+            network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
+            links: world.links.faulty().collect(),
+        }
+    }
+}
+
+fn apply_fault(world: &mut World, fault: &SimFault) -> StepOutcome {
+    match *fault {
+        SimFault::Kill(broker) => world.kill(broker),
+        SimFault::PowerLoss(broker) => world.power_loss(broker),
+        SimFault::Wipe(broker) => world.wipe(broker),
+        SimFault::Stop(broker) => return world.stop(broker),
+        SimFault::Suspend(broker) => world.suspend(broker),
+        SimFault::Resume(broker) => world.resume(broker),
+        SimFault::Start(broker) => return world.start(broker),
+        SimFault::CutOneWay(from, to) => world.network.link_mut(from, to).is_cut = true,
+        SimFault::Cut(a, b) => world.network.set_cut(a, b, true),
+        SimFault::Isolate(broker) => {
+            let others: Vec<BrokerId> = world.nodes.keys().copied().filter(|other| *other != broker).collect();
+            for other in others {
+                world.network.set_cut(broker, other, true);
+            }
+        }
+        SimFault::Slow(from, to, delay_us_max) => {
+            let link = world.network.link_mut(from, to);
+            link.delay_us_max = delay_us_max.max(link.delay_us_min);
+        }
+        SimFault::HealOneWay(from, to) => {
+            world.network.link_mut(from, to).is_cut = false;
+            links::inject(world, (from, to), LinkFault::Heal);
+        }
+        SimFault::HealLinks => {
+            world.network.heal();
+            links::heal(world, false);
+        }
+        SimFault::Disk(broker, fault) => disks::inject(world, broker, fault),
+        SimFault::Link(from, to, fault) => links::inject(world, (from, to), fault),
+        SimFault::DropNext { broker, api, of_responses } => links::drop_next(world, broker, api, of_responses),
+        SimFault::Skew(broker, skew_ms) => world.nodes.get_mut(&broker).expect("a broker").skew_ms = skew_ms,
+        SimFault::KillAll => {
+            let has_all_voters = world.nodes.keys().all(|id| can_elect_without(world, *id));
+            let died_healthy_at = (has_all_voters && is_healthy(world)).then_some(world.now);
+            world.nodes.values_mut().for_each(|node| node.died_healthy_at = died_healthy_at);
+            let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
+            ids.into_iter().for_each(|id| world.kill(id));
+        }
+    }
+    if matches!(fault, SimFault::Cut(..) | SimFault::Isolate(_))
+        && let Some(shape) = network_partitions::topology_label(world)
+    {
+        *world.counts.entry(shape).or_default() += 1;
+    }
+    StepOutcome::default()
+}
+
+/// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
+/// theirs. A broker that serves clients has registered again: its losses no longer matter.
+pub(in crate::sim) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
+    let mut without = brokers_with_lost_records(world);
+    without.retain(|id| *id != broker);
+    // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
+    without.is_empty()
+        || !links::any_link_broken(world) && is_healthy_except(world, &without) && !has_pending_metadata(world)
+}
+
+/// Whether the metadata log has records that no broker has applied: they may fence a broker that still counts as in sync.
+fn has_pending_metadata(world: &World) -> bool {
+    let brokers = || world.nodes.values().filter_map(|node| node.broker.as_ref());
+    brokers().map(|broker| broker.quorum().log_end()).max() > brokers().map(|broker| broker.image().end_offset).max()
+}
+
+/// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
+pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
+    let lost = brokers_with_lost_records(world);
+    let stays = |node: &SimNode| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
+    lost.iter().all(|id| *id == broker)
+        && can_elect_without(world, broker)
+        && world.nodes.iter().all(|(id, node)| *id == broker || stays(node))
+}
+
+/// Whether a majority of the voters has its disk without a broker: a voter with a replaced disk votes again only after
+/// the others have added it (KIP-853).
+pub(in crate::sim) fn can_elect_without(world: &World, broker: BrokerId) -> bool {
+    let images = world.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.image()));
+    let Some(image) = images.max_by_key(|image| image.end_offset) else { return false };
+    let has_its_disk = |(id, directory): &(&BrokerId, &DirectoryId)| {
+        **id != broker && world.nodes.get(*id).is_some_and(|node| node.config.directory == **directory)
+    };
+    image.voters.iter().filter(has_its_disk).count() > image.voters.len() / 2
+}
+
+fn has_unsynced_data(world: &World, broker: BrokerId) -> bool {
+    world.nodes.get(&broker).is_some_and(|node| node.disk.has_unsynced_data())
+}
+
+fn brokers_with_lost_records(world: &mut World) -> Vec<BrokerId> {
+    for node in world.nodes.values_mut() {
+        // A voter in doubt is no voter yet.
+        let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_recovering();
+        if node.power == PowerState::On && node.broker.as_ref().is_some_and(is_back) {
+            node.has_lost_records = false;
+        }
+    }
+    world.nodes.iter().filter(|(_, node)| node.has_lost_records).map(|(id, _)| *id).collect()
+}
+
+fn any_lost_records(world: &mut World) -> bool {
+    !brokers_with_lost_records(world).is_empty()
+}
+
+/// Whether every broker runs, is connected and serves clients, and sees a complete ISR for every partition. (A broker
+/// that has just lost power stays in ISRs, without all of its records, until it registers.)
+fn is_healthy(world: &World) -> bool {
+    !links::any_link_broken(world) && is_healthy_except(world, &[])
+}
+
+/// [`is_healthy`] for all brokers but `without`, which may be down or have lost records.
+pub(in crate::sim) fn is_healthy_except(world: &World, without: &[BrokerId]) -> bool {
+    world.nodes.iter().filter(|(id, _)| !without.contains(id)).all(|(_, node)| {
+        node.power == PowerState::On
+            && node.disk.fault().is_none()
+            && node.broker.as_ref().is_some_and(|broker| {
+                // A broker in controlled shutdown counts as stopped.
+                let stays = !broker.is_shutting_down();
+                let mut partitions = broker.image().topics.values().flat_map(|topic| topic.partitions.values());
+                let is_in = |id: &BrokerId, isr: &[BrokerId]| isr.contains(id) || without.contains(id);
+                stays
+                    && broker.serves_clients()
+                    && partitions.all(|state| state.replicas.iter().all(|id| is_in(id, &state.isr)))
+            })
+    })
+}
+
+fn summary_label(fault: &SimFault) -> &'static str {
+    match fault {
+        SimFault::Kill(_) => "kills",
+        SimFault::PowerLoss(_) => "power losses",
+        SimFault::Wipe(_) => "wipes",
+        SimFault::Stop(_) => "stops",
+        SimFault::Suspend(_) => "suspends",
+        SimFault::Resume(_) => "resumes",
+        SimFault::Start(_) => "restarts",
+        SimFault::CutOneWay(..) => "one-way cuts",
+        SimFault::Cut(..) => "cuts",
+        SimFault::Isolate(_) => "isolations",
+        SimFault::Slow(..) => "slow links",
+        SimFault::HealOneWay(..) => "one-way heals",
+        SimFault::HealLinks => "heals",
+        SimFault::Disk(_, fault) => disks::summary_label(*fault),
+        SimFault::Link(from, to, fault) => links::summary_label((*from, *to), *fault),
+        SimFault::DropNext { of_responses: false, .. } => "requests dropped",
+        SimFault::DropNext { of_responses: true, .. } => "answers dropped",
+        SimFault::Skew(_, 0) => "clocks set right",
+        SimFault::Skew(..) => "clock steps",
+        SimFault::KillAll => "process kills",
+    }
+}

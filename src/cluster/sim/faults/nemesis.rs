@@ -1,0 +1,333 @@
+//! Faults at critical moments: just after a vote, an election, a registration or a write. Random faults would need a
+//! hundred thousand seeds for what these find in a few dozen.
+//!
+//! Invariants: each seed leaves out some kinds. The seed determines everything. A fault starts after the step that
+//! triggered it, at a whole microsecond, so that the written plan repeats it exactly. Every fault ends with the phase
+//! of faults, and is injected only if Kafka's contract survives it.
+//!
+//! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults (`scenarios.rs`).
+
+use crate::sim::faults::disks::SimDiskFault;
+use crate::sim::faults::scenarios::FaultScenario;
+use crate::sim::faults::{FaultPlan, SimFault};
+use crate::sim::world::disk::DamageKind;
+use crate::sim::world::{PowerState, SimEvent, StepOutcome, World};
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::observe::{EventKind, SnapshotScope};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
+use std::sync::Arc;
+
+/// Which kinds of triggered faults a seed has.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+struct TriggerKinds {
+    /// A voter fails after its vote, before it knows the leader; another candidate has the same epoch.
+    voters: bool,
+    /// A broker that has just registered reaches the controller, but no other broker.
+    newcomers: bool,
+    /// A follower's machine loses power just when its records were committed.
+    power_losses: bool,
+    /// A new leader is cut off from its followers, and soon fails.
+    new_leaders: bool,
+    /// A follower fails while it writes records to its disk.
+    writers: bool,
+    /// A leader fails while a replica outside the ISR has almost caught up, and its last high watermark is unknown.
+    catching_up: bool,
+    /// A replaced leader reaches the controller, but gets nothing from it.
+    one_way_leaders: bool,
+    /// The controller fails just after a decision.
+    controllers: bool,
+    /// Scenarios of several phases.
+    scenarios: bool,
+}
+
+/// Injects faults at critical moments: just after a vote, an election, a registration or a write.
+#[derive(Debug, Clone)]
+pub struct Nemesis {
+    rng: Prng,
+    until: Instant,
+    kinds: TriggerKinds,
+    /// The votes of the newest epoch with votes: voter and candidate.
+    votes: Vec<(BrokerId, BrokerId)>,
+    voting_epoch: i32,
+    scenario: Option<FaultScenario>,
+    /// When the next scenario may begin, or the next fault of some other kinds.
+    cooldown_until: Instant,
+    /// Draws the one voter per run that forgets a commit. Its own generator keeps the seed's other choices unchanged.
+    vote_loss: Option<Prng>,
+}
+
+/// Adds faults to the plan and to the simulated cluster.
+pub(in crate::sim) struct FaultInjector<'a> {
+    pub rng: &'a mut Prng,
+    pub world: &'a mut World,
+    plan: &'a mut FaultPlan,
+    until: Instant,
+}
+
+impl Nemesis {
+    /// A seed's choice: a third have no kind. Independently of that, an eighth have a voter that forgets.
+    pub fn random(mut rng: Prng, mut vote_loss: Prng, until: Instant) -> Nemesis {
+        let is_there = rng.chance(2, 3);
+        let mut on = || is_there && rng.chance(1, 3);
+        let kinds = TriggerKinds {
+            voters: on(),
+            newcomers: on(),
+            power_losses: on(),
+            new_leaders: on(),
+            writers: on(),
+            catching_up: on(),
+            one_way_leaders: on(),
+            controllers: on(),
+            scenarios: on(),
+        };
+        let cooldown_until = Instant::ZERO;
+        let vote_loss = vote_loss.chance(1, 8).then_some(vote_loss);
+        Nemesis { rng, until, kinds, votes: Vec::new(), voting_epoch: 0, scenario: None, cooldown_until, vote_loss }
+    }
+
+    /// After a step. New faults are added to the plan too.
+    pub fn on_step(&mut self, world: &mut World, plan: &mut FaultPlan, outcome: &StepOutcome) {
+        let Some(broker) = outcome.stepped.filter(|_| world.now < self.until) else { return };
+        for event in &outcome.events {
+            let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
+            if let Some(scenario) = &mut self.scenario
+                && scenario.next_phase(&mut injector, broker, &event.kind)
+            {
+                (self.scenario, self.cooldown_until) = (None, world.now.plus_millis(1_000));
+                continue;
+            }
+            match event.kind {
+                EventKind::Voted { epoch, candidate } if self.kinds.voters => {
+                    if epoch > self.voting_epoch {
+                        self.votes.clear();
+                        self.voting_epoch = epoch;
+                    }
+                    if epoch == self.voting_epoch {
+                        self.votes.push((broker, candidate));
+                        inject_voter_restart(&mut injector, &mut self.votes);
+                    }
+                }
+                EventKind::Registered { .. } if self.kinds.newcomers => isolate_new_broker(&mut injector, broker),
+                EventKind::BecameLeader { partition, leader_epoch, .. }
+                    if self.kinds.new_leaders && leader_epoch > 0 && self.scenario.is_none() =>
+                {
+                    kill_new_leader(&mut injector, broker, partition);
+                }
+                EventKind::LeaderElected { .. } | EventKind::IsrChanged { .. } | EventKind::TopicCreated { .. }
+                    if self.kinds.controllers && injector.rng.chance(1, 12) =>
+                {
+                    let back_ms = injector.rng.range(50, 3_000);
+                    let at_us = injector.rng.range(0, 1_500);
+                    injector.inject(at_us, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
+                }
+                EventKind::Appended { partition, .. } => self.on_append(world, plan, broker, partition),
+                EventKind::MetadataCommitted { offset } => {
+                    let Some(rng) = &mut self.vote_loss else { continue };
+                    let mut injector = FaultInjector { rng, world, plan, until: self.until };
+                    if inject_vote_loss(&mut injector, broker, offset) {
+                        self.vote_loss = None;
+                    }
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// A leader has appended records.
+    fn on_append(&mut self, world: &mut World, plan: &mut FaultPlan, leader: BrokerId, partition: PartitionId) {
+        let TriggerKinds { writers, power_losses, catching_up, one_way_leaders, scenarios, .. } = self.kinds;
+        let is_cooled_down = world.now >= self.cooldown_until;
+        let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
+        let Some(state) = injector.partition_state(leader, partition) else { return };
+        if catching_up && is_cooled_down && state.isr.len() < state.replicas.len() {
+            if kill_leader_in_catch_up(&mut injector, leader, partition, &state) {
+                self.cooldown_until = world.now.plus_millis(1_500);
+            }
+            return;
+        }
+        let followers: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| *id != leader).collect();
+        let Some(follower) = injector.rng.pick(&followers).copied() else { return };
+        if power_losses && injector.rng.chance(1, 100) {
+            let (at_us, back_ms) = (injector.rng.range(500, 30_000), injector.rng.range(30, 400));
+            injector.inject(at_us, SimFault::PowerLoss(follower), back_ms, SimFault::Start(follower));
+        } else if writers && injector.rng.chance(1, 400) {
+            let (at_us, back_ms) = (injector.rng.range(60, 900), injector.rng.range(20, 1_500));
+            injector.inject(at_us, SimFault::Kill(follower), back_ms, SimFault::Start(follower));
+        } else if one_way_leaders && is_cooled_down && injector.rng.chance(1, 60) {
+            cut_leader_from_controller(&mut injector, leader);
+            self.cooldown_until = world.now.plus_millis(4_000);
+        } else if scenarios && is_cooled_down && self.scenario.is_none() && injector.rng.chance(1, 20) {
+            self.scenario = FaultScenario::begin(&mut injector, leader, partition, &state);
+            self.cooldown_until = world.now.plus_millis(6_000);
+        } else if self.scenario.as_ref().is_some_and(|_| is_cooled_down) {
+            // The next phase did not come in time.
+            self.scenario = None;
+        }
+    }
+}
+
+/// Two candidates have the same epoch, and a voter has its vote for one of them on disk. The elected candidate is cut
+/// off, and the voter restarts before the other candidate asks it again.
+fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId, BrokerId)>) {
+    let candidates: Vec<BrokerId> = votes.iter().filter(|(voter, of)| voter == of).map(|(voter, _)| *voter).collect();
+    let Some((voter, elected)) = votes.iter().copied().find(|(voter, of)| voter != of && !candidates.contains(voter))
+    else {
+        return;
+    };
+    let Some(rival) = candidates.into_iter().find(|rival| *rival != elected) else { return };
+    votes.clear();
+    let end_ms = injector.rng.range(200, 500);
+    injector.inject(0, SimFault::Cut(elected, rival), end_ms, SimFault::HealLinks);
+    injector.inject(0, SimFault::CutOneWay(elected, voter), end_ms, SimFault::HealLinks);
+    let asleep_ms = injector.rng.range(5, 9);
+    injector.inject(0, SimFault::CutOneWay(rival, voter), asleep_ms + 1, SimFault::HealOneWay(rival, voter));
+    let end = if injector.rng.chance(1, 2) { SimFault::Kill(voter) } else { SimFault::PowerLoss(voter) };
+    injector.inject(4_000, end, asleep_ms, SimFault::Start(voter));
+}
+
+/// A metadata record is committed, and the voters without it are a majority together with one that forgets it. All
+/// brokers are killed, and that voter's disk is damaged. The brokers with the record return last, or the old leader
+/// reaches only the voter that forgot, which cannot answer. Returns whether this was done.
+fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i64) -> bool {
+    let world = &*injector.world;
+    let Some(image) = world.nodes[&leader].broker.as_ref().map(|broker| broker.image()) else { return false };
+    let has_all =
+        |id: &BrokerId| world.nodes[id].disk.log(LogId::METADATA).is_some_and(|log| log.end_offset >= committed);
+    let (with, without): (Vec<BrokerId>, Vec<BrokerId>) =
+        image.voters.keys().copied().filter(|id| *id != leader).partition(has_all);
+    let is_majority = without.len() + 1 > image.voters.len() / 2;
+    let Some(forgetful) = with.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8)) else {
+        return false;
+    };
+    let position = u32::try_from(injector.rng.range(0, u64::from(u32::MAX))).expect("32 bits");
+    let (soon_ms, late_ms) = (injector.random_ms(20, 300), injector.random_ms(1_000, 2_500));
+    let is_cut_off = injector.rng.chance(1, 2);
+    if is_cut_off {
+        let reconnect_ms = injector.random_ms(4_000, 8_000);
+        let deaf = without.iter().map(|id| (leader, *id)).chain([(forgetful, leader)]);
+        deaf.for_each(|(from, to)| {
+            injector.inject(0, SimFault::CutOneWay(from, to), reconnect_ms, SimFault::HealOneWay(from, to));
+        });
+    }
+    injector.inject(0, SimFault::KillAll, soon_ms, SimFault::Start(forgetful));
+    let damage = SimFault::Disk(forgetful, SimDiskFault::Damage(DamageKind::Quorum, position));
+    injector.inject(0, damage, if is_cut_off { soon_ms } else { late_ms }, SimFault::Start(leader));
+    let others: Vec<BrokerId> =
+        injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != forgetful).collect();
+    for id in others {
+        let back_ms = if with.contains(&id) { late_ms } else { soon_ms };
+        let back = round_to_microsecond(injector.world.now, back_ms * 1_000).min(injector.until);
+        injector.schedule(back, SimFault::Start(id));
+    }
+    true
+}
+
+fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
+    let Some(controller) = injector.controller() else { return };
+    let others: Vec<BrokerId> =
+        injector.world.nodes.keys().copied().filter(|id| *id != broker && *id != controller).collect();
+    if !injector.rng.chance(1, 2) {
+        return;
+    }
+    let back_ms = injector.rng.range(100, 1_500);
+    for other in others {
+        injector.inject(0, SimFault::CutOneWay(broker, other), back_ms, SimFault::HealLinks);
+    }
+}
+
+fn kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: PartitionId) {
+    if !injector.rng.chance(1, 3) {
+        return;
+    }
+    let end_ms = injector.rng.range(20, 700);
+    let Some(state) = injector.partition_state(broker, partition) else { return };
+    for follower in state.replicas.into_iter().filter(|id| *id != broker) {
+        if injector.rng.chance(2, 3) {
+            injector.inject(0, SimFault::CutOneWay(broker, follower), end_ms, SimFault::HealLinks);
+        }
+    }
+    let back_ms = end_ms + injector.rng.range(500, 3_000);
+    injector.inject(end_ms * 1_000, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
+}
+
+/// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and kills it. Returns whether it did.
+fn kill_leader_in_catch_up(
+    injector: &mut FaultInjector,
+    leader: BrokerId,
+    partition: PartitionId,
+    state: &PartitionState,
+) -> bool {
+    let world = &*injector.world;
+    let is_up = |id: &BrokerId| world.nodes[id].power == PowerState::On;
+    let end = |id: &BrokerId| world.nodes[id].disk.log_of(partition).map_or(0, |log| log.end_offset);
+    let successor = state.isr.iter().copied().find(|id| *id != leader && is_up(id));
+    let lagging = state.replicas.iter().copied().find(|id| !state.isr.contains(id) && is_up(id));
+    let (Some(successor), Some(lagging)) = (successor, lagging) else { return false };
+    let (behind, own_end) = (end(&lagging), end(&leader));
+    if behind >= own_end || behind < high_watermark(world, successor, partition) {
+        return false;
+    }
+    let (at_us, back_ms) = (injector.rng.range(300, 4_000), injector.rng.range(1_500, 4_000));
+    injector.inject(0, SimFault::CutOneWay(leader, successor), back_ms, SimFault::HealLinks);
+    injector.inject(at_us, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    true
+}
+
+/// A leader and the controller are cut off until the leader is replaced. Then the leader reaches the controller, but still gets nothing.
+fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
+    let Some(controller) = injector.controller().filter(|controller| *controller != leader) else { return };
+    let reconnect_ms = injector.rng.range(650, 1_000);
+    let end_ms = reconnect_ms + injector.rng.range(500, 1_800);
+    injector.inject(0, SimFault::CutOneWay(leader, controller), reconnect_ms, SimFault::HealOneWay(leader, controller));
+    injector.inject(0, SimFault::CutOneWay(controller, leader), end_ms, SimFault::HealOneWay(controller, leader));
+}
+
+fn high_watermark(world: &World, broker: BrokerId, partition: PartitionId) -> i64 {
+    let node = &world.nodes[&broker];
+    let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
+    let snapshot = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
+    snapshot.map_or(i64::MAX, |replica| replica.high_watermark)
+}
+
+impl FaultInjector<'_> {
+    /// Plans a fault so many microseconds from now, and its end so many milliseconds from now.
+    pub fn inject(&mut self, at_us: u64, fault: SimFault, back_ms: u64, remedy: SimFault) {
+        let at = round_to_microsecond(self.world.now, at_us);
+        if at >= self.until {
+            return;
+        }
+        let back = round_to_microsecond(self.world.now, back_ms * 1_000).max(at).min(self.until);
+        self.schedule(at, fault);
+        self.schedule(back, remedy);
+    }
+
+    fn schedule(&mut self, at: Instant, fault: SimFault) {
+        self.world.schedule(at, SimEvent::Fault(Arc::new(fault)));
+        self.plan.faults.push((at, fault));
+    }
+
+    /// The active controller, if there is one now.
+    pub fn controller(&self) -> Option<BrokerId> {
+        let is_active = |node: &crate::sim::world::SimNode| {
+            node.broker.as_ref().is_some_and(kafkarium_engine::broker::Broker::is_active_controller)
+        };
+        self.world.nodes.iter().find(|(_, node)| is_active(node)).map(|(id, _)| *id)
+    }
+
+    /// A partition as a broker knows it.
+    pub fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
+        self.world.nodes[&broker].broker.as_ref()?.image().partition(partition).cloned()
+    }
+
+    /// A number of milliseconds within a range.
+    pub fn random_ms(&mut self, low: u64, high: u64) -> u64 {
+        self.rng.range(low, high)
+    }
+}
+
+/// A moment of a plan: after now, in whole microseconds.
+fn round_to_microsecond(now: Instant, after_us: u64) -> Instant {
+    Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
+}

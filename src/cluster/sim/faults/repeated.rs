@@ -1,0 +1,126 @@
+//! Repeated faults: a broker that is killed at each start, many clients that repeat their requests at once after an
+//! outage, and reordered messages, so that a repeated request arrives twice, the older one last.
+//!
+//! Invariants: each kind occurs in a fifth of all seeds, independently. A random generator of its own keeps the other
+//! faults of a seed unchanged. Each fault can be refused and shrunk on its own.
+//!
+//! Not here: the clients (`run/clients`), and the effect on a message (`command/link_faults.rs`).
+
+use crate::sim::faults::links::LinkFault;
+use crate::sim::faults::{FaultPlan, SimFault};
+use kafkarium_command::link_faults::{CLIENTS, Link};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+
+/// Time between two, in milliseconds.
+const INTERVAL_MS_MIN: u64 = 1_000;
+const INTERVAL_MS_MAX: u64 = 10_000;
+/// How many of a million messages are overtaken.
+const REORDERED_MIN: u64 = 5_000;
+const REORDERED_MAX: u64 = 200_000;
+/// How long a link reorders, in milliseconds.
+const REORDERS_MS_MIN: u64 = 500;
+const REORDERS_MS_MAX: u64 = 8_000;
+/// How often a broker restarts in vain.
+const RESTARTS_MIN: u64 = 4;
+const RESTARTS_MAX: u64 = 12;
+/// How long it runs each time, in milliseconds: it is killed before it registers, or while it catches up.
+const UPTIME_MS_MIN: u64 = 2;
+const UPTIME_MS_MAX: u64 = 900;
+/// How long an outage lasts before all clients retry, in milliseconds.
+const OUTAGE_MS_MIN: u64 = 400;
+const OUTAGE_MS_MAX: u64 = 4_000;
+
+/// The kinds that a seed has.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::sim) struct RepeatedFaults {
+    /// Links that reorder, between brokers and to clients.
+    pub reordering: bool,
+    /// A broker that is killed whenever it is up.
+    pub crash_loops: bool,
+    /// A crowd of impatient clients, and outages.
+    pub retry_storms: bool,
+}
+
+impl RepeatedFaults {
+    /// A seed's choice.
+    pub fn random(rng: &mut Prng) -> RepeatedFaults {
+        let mut on = || rng.chance(1, 5);
+        RepeatedFaults { reordering: on(), crash_loops: on(), retry_storms: on() }
+    }
+}
+
+/// Adds them to a plan.
+pub(in crate::sim) fn plan_faults(
+    plan: &mut FaultPlan,
+    mut rng: Prng,
+    brokers: &[BrokerId],
+    repeated: RepeatedFaults,
+    from: Instant,
+    until: Instant,
+) {
+    let kinds = [
+        (repeated.reordering, plan_reordering as fn(&mut FaultPlan, &mut Prng, &[BrokerId], Instant, Instant)),
+        (repeated.crash_loops, plan_crash_loop),
+        (repeated.retry_storms, plan_outage),
+    ];
+    for (_, kind) in kinds.into_iter().filter(|(on, _)| *on) {
+        let mut at = from;
+        loop {
+            at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+            if at >= until {
+                break;
+            }
+            kind(plan, &mut rng, brokers, at, until);
+        }
+    }
+}
+
+/// A link reorders for a while.
+fn plan_reordering(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+    let (from, to) = random_link(rng, brokers);
+    let share = u32::try_from(rng.range(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
+    let back = at.plus_millis(rng.range(REORDERS_MS_MIN, REORDERS_MS_MAX)).min(until);
+    let is_clients = from == CLIENTS || to == CLIENTS;
+    let remedy = if is_clients { SimFault::Link(from, to, LinkFault::Heal) } else { SimFault::HealOneWay(from, to) };
+    plan.faults.extend([(at, SimFault::Link(from, to, LinkFault::Reorder(share))), (back, remedy)]);
+}
+
+/// Two brokers, or a broker and its clients.
+fn random_link(rng: &mut Prng, brokers: &[BrokerId]) -> Link {
+    let broker = *rng.pick(brokers).expect("a cluster has brokers");
+    let others: Vec<BrokerId> = brokers.iter().copied().filter(|other| *other != broker).chain([CLIENTS]).collect();
+    let other = *rng.pick(&others).expect("clients at least");
+    if rng.chance(1, 2) { (broker, other) } else { (other, broker) }
+}
+
+/// Restarts a broker several times, and kills it each time.
+fn plan_crash_loop(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+    let broker = *rng.pick(brokers).expect("a cluster has brokers");
+    let mut at = at;
+    for _ in 0..rng.range(RESTARTS_MIN, RESTARTS_MAX) {
+        let back = at.plus_millis(rng.range(1, 100));
+        if back >= until {
+            return;
+        }
+        plan.faults.extend([(at, SimFault::Kill(broker)), (back, SimFault::Start(broker))]);
+        at = back.plus_millis(rng.range(UPTIME_MS_MIN, UPTIME_MS_MAX));
+    }
+}
+
+/// Clients get no responses for a while: all brokers are down, or all their links to clients are stopped.
+fn plan_outage(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
+    let back = at.plus_millis(rng.range(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
+    if rng.chance(1, 2) {
+        plan.faults.push((at, SimFault::KillAll));
+        plan.faults.extend(brokers.iter().map(|broker| (back, SimFault::Start(*broker))));
+        return;
+    }
+    for broker in brokers {
+        for (from, to) in [(CLIENTS, *broker), (*broker, CLIENTS)] {
+            plan.faults.push((at, SimFault::Link(from, to, LinkFault::Stop)));
+            plan.faults.push((back, SimFault::Link(from, to, LinkFault::Heal)));
+        }
+    }
+}

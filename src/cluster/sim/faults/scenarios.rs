@@ -1,0 +1,160 @@
+//! Sequences of faults, where each waits for the effect of the one before. They cause changes of leaders that are
+//! faster than replication.
+//!
+//! Invariant: each part is a fault of the nemesis, planned and removed like any other. A sequence that makes no
+//! progress is dropped.
+
+use crate::sim::faults::SimFault;
+use crate::sim::faults::nemesis::FaultInjector;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::observe::EventKind;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+
+/// How long a phase's faults last at most without the next phase, in milliseconds.
+const PHASE_MS: u64 = 5_000;
+
+/// A scenario against one partition, and what it waits for.
+#[derive(Debug, Clone)]
+pub(in crate::sim) enum FaultScenario {
+    /// Three leaders in a row, each with records that the next does not have (KIP-279): the second is cut off and
+    /// killed when it has become the leader.
+    DivergentTails { partition: PartitionId, first: BrokerId },
+    /// A follower is cut off with records that its leader then loses. The leader leads again when it reconnects (KIP-320).
+    StaleFollower { partition: PartitionId, leader: BrokerId, follower: BrokerId, phase: ScenarioPhase },
+}
+
+/// The phases of the second scenario.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::sim) enum ScenarioPhase {
+    /// Waits for another leader.
+    AwaitsNewLeader,
+    /// Waits for the old leader in the ISR.
+    AwaitsIsr,
+    AwaitsOldLeader,
+}
+
+impl FaultScenario {
+    /// Begins one, if three replicas are in sync.
+    pub fn begin(
+        injector: &mut FaultInjector,
+        leader: BrokerId,
+        partition: PartitionId,
+        state: &PartitionState,
+    ) -> Option<FaultScenario> {
+        if state.isr.len() < 3 {
+            return None;
+        }
+        let mut others = state.replicas.iter().copied().filter(|id| *id != leader);
+        let (next, last) = (others.next()?, others.next()?);
+        if injector.rng.chance(1, 2) {
+            return Some(begin_divergent_tails(injector, partition, leader, next));
+        }
+        // If possible, the follower that is cut off is not a voter.
+        let is_voter = |id: &BrokerId| injector.world.nodes[id].config.initial_voters.contains_key(id);
+        let (follower, other) = if is_voter(&last) && !is_voter(&next) { (next, last) } else { (last, next) };
+        Some(begin_stale_follower(injector, partition, leader, follower, other))
+    }
+
+    /// Handles an event. Returns whether the scenario is over.
+    pub fn next_phase(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
+        match self {
+            FaultScenario::DivergentTails { partition, first } => match *event {
+                EventKind::BecameLeader { partition: now, .. } if now == *partition && broker != *first => {
+                    let end_ms = injector.random_ms(60, 700);
+                    for id in other_brokers(injector, broker) {
+                        injector.inject(
+                            0,
+                            SimFault::CutOneWay(broker, id),
+                            end_ms + 300,
+                            SimFault::HealOneWay(broker, id),
+                        );
+                    }
+                    let back_ms = end_ms + injector.random_ms(700, 1_800);
+                    injector.inject(end_ms * 1_000, SimFault::Kill(broker), back_ms, SimFault::Start(broker));
+                    true
+                }
+                _ => false,
+            },
+            FaultScenario::StaleFollower { partition, leader, follower, phase } => {
+                let (partition, leader, follower) = (*partition, *leader, *follower);
+                match (*phase, event) {
+                    (ScenarioPhase::AwaitsNewLeader, EventKind::BecameLeader { partition: now, .. })
+                        if *now == partition && broker != leader =>
+                    {
+                        *phase = ScenarioPhase::AwaitsIsr;
+                        false
+                    }
+                    (ScenarioPhase::AwaitsIsr, EventKind::IsrChanged { partition: now, isr, .. })
+                        if *now == partition && isr.contains(&leader) && isr.len() > 1 =>
+                    {
+                        *phase = ScenarioPhase::AwaitsOldLeader;
+                        stop_current_leader(injector, partition, leader, broker);
+                        false
+                    }
+                    (ScenarioPhase::AwaitsOldLeader, EventKind::BecameLeader { partition: now, .. })
+                        if *now == partition && broker == leader =>
+                    {
+                        reconnect_follower(injector, leader, follower);
+                        true
+                    }
+                    _ => false,
+                }
+            }
+        }
+    }
+}
+
+/// The next leader does not get the last records of this one; the third does. (They are not committed.)
+fn begin_divergent_tails(
+    injector: &mut FaultInjector,
+    partition: PartitionId,
+    leader: BrokerId,
+    next: BrokerId,
+) -> FaultScenario {
+    let at_ms = injector.random_ms(60, 500);
+    injector.inject(0, SimFault::CutOneWay(leader, next), at_ms + 1, SimFault::HealOneWay(leader, next));
+    let back_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
+    injector.inject(at_ms * 1_000, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    FaultScenario::DivergentTails { partition, first: leader }
+}
+
+/// A follower gets the last records of its leader, another does not. The first is then cut off, and the leader restarts.
+fn begin_stale_follower(
+    injector: &mut FaultInjector,
+    partition: PartitionId,
+    leader: BrokerId,
+    follower: BrokerId,
+    other: BrokerId,
+) -> FaultScenario {
+    let at_ms = injector.random_ms(60, 500);
+    injector.inject(0, SimFault::CutOneWay(leader, other), at_ms + 1, SimFault::HealOneWay(leader, other));
+    for id in other_brokers(injector, follower) {
+        injector.inject(at_ms * 1_000, SimFault::CutOneWay(id, follower), PHASE_MS, SimFault::HealOneWay(id, follower));
+        injector.inject(at_ms * 1_000, SimFault::CutOneWay(follower, id), PHASE_MS, SimFault::HealOneWay(follower, id));
+    }
+    let back_ms = at_ms + injector.random_ms(50, 400);
+    injector.inject(at_ms * 1_000 + 500, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
+    FaultScenario::StaleFollower { partition, leader, follower, phase: ScenarioPhase::AwaitsNewLeader }
+}
+
+/// Stops or kills the present leader.
+fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, successor: BrokerId, source: BrokerId) {
+    let Some(state) = injector.partition_state(source, partition) else { return };
+    let Some(leader) = state.leader.filter(|leader| *leader != successor) else { return };
+    let (at_ms, is_orderly) = (injector.random_ms(20, 300), injector.rng.chance(2, 3));
+    let fault = if is_orderly { SimFault::Stop(leader) } else { SimFault::Kill(leader) };
+    let back_ms = at_ms + injector.random_ms(1_500, 3_000);
+    injector.inject(at_ms * 1_000, fault, back_ms, SimFault::Start(leader));
+}
+
+/// Reconnects the follower to its old leader first, and to the others a little later.
+fn reconnect_follower(injector: &mut FaultInjector, leader: BrokerId, follower: BrokerId) {
+    let at_ms = injector.random_ms(2, 60);
+    let all_ms = at_ms + injector.random_ms(80, 400);
+    injector.inject(at_ms * 1_000, SimFault::HealOneWay(leader, follower), all_ms, SimFault::HealLinks);
+    injector.inject(at_ms * 1_000, SimFault::HealOneWay(follower, leader), all_ms, SimFault::HealLinks);
+}
+
+fn other_brokers(injector: &FaultInjector, broker: BrokerId) -> Vec<BrokerId> {
+    injector.world.nodes.keys().copied().filter(|id| *id != broker).collect()
+}

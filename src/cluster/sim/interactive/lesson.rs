@@ -1,0 +1,115 @@
+//! The simulated cluster of a lesson: what advances its time, and what the reader may do meanwhile.
+//!
+//! Invariants: the cluster is paused while the lesson waits, unless the reader goes to another time or injects faults.
+//! Then the lesson's state is kept, and it continues from there.
+//!
+//! Not here: the text of a lesson (`lessons`).
+
+use super::{InteractiveSim, NORMAL_SPEED};
+use crate::sim::run::SimRun;
+use crate::sim::run::timeline::Timeline;
+use kafkarium_command::{Command, Reply, RunLimit};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::view::{LessonAction, LessonView};
+use std::time::Duration;
+
+/// A lesson in an interactive simulation. It stops before each action and at each question; no time passes while it
+/// waits.
+pub trait SimLessonDriver: Send {
+    /// Whether time has to be paused.
+    fn is_waiting(&self) -> bool;
+    /// Whether its reader is at another time, or tries something: the lesson's own state is kept.
+    fn is_suspended(&self) -> bool;
+    /// Whether its reader may change the cluster now.
+    fn allows_changes(&self) -> bool;
+    /// Keeps the present state for the lesson, before its reader goes to another time or changes something.
+    fn suspend(&mut self, timeline: &Timeline);
+    /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
+    fn handle_action(&mut self, action: &LessonAction, timeline: &mut Timeline);
+    /// How fast time should pass now, in thousandths of real time.
+    fn speed_permille(&self, now: Instant) -> u32;
+    /// Advances time up to a moment, as far as the lesson allows.
+    fn run(&mut self, due: Instant, timeline: &mut Timeline);
+    fn view(&self, now: Instant) -> LessonView;
+}
+
+/// The reply to a change that is not allowed now.
+const LESSON_LOCKED_ERROR: &str =
+    "this cluster belongs to the lesson: `t` on its screen (9) lets you change it, until the lesson continues";
+
+impl InteractiveSim {
+    /// A run in which a lesson is read, from its beginning.
+    pub fn with_lesson(
+        run: SimRun,
+        seed: u64,
+        open: impl FnOnce(&mut Timeline) -> Box<dyn SimLessonDriver>,
+    ) -> InteractiveSim {
+        let mut sim = InteractiveSim::paused(run, seed);
+        sim.lesson = Some(open(&mut sim.timeline));
+        sim
+    }
+
+    /// Handles an action of the lesson's reader.
+    pub fn handle_lesson_action(&mut self, action: &LessonAction) {
+        let Some(lesson) = &mut self.lesson else { return };
+        lesson.handle_action(action, &mut self.timeline);
+        if !lesson.is_suspended() {
+            self.is_paused = lesson.is_waiting();
+            self.due = self.timeline.now();
+        }
+        self.last_view = None;
+    }
+
+    /// The lesson as it is shown.
+    pub(super) fn lesson_view(&self) -> Option<LessonView> {
+        self.lesson.as_ref().map(|lesson| lesson.view(self.timeline.now()))
+    }
+
+    /// How fast time passes, in thousandths of real time.
+    pub(super) fn effective_speed_permille(&self) -> u32 {
+        match self.lesson.as_ref().filter(|lesson| !lesson.is_suspended()) {
+            Some(lesson) => {
+                let permille = u64::from(lesson.speed_permille(self.timeline.now())) * u64::from(self.speed_permille);
+                u32::try_from((permille / u64::from(NORMAL_SPEED)).max(1)).unwrap_or(u32::MAX)
+            }
+            None => self.speed_permille,
+        }
+    }
+
+    /// Advances time as far as the lesson allows; false without a lesson.
+    pub(super) fn advance_lesson(&mut self, real: Duration) -> bool {
+        let permille = self.effective_speed_permille();
+        let Some(lesson) = self.lesson.as_mut().filter(|lesson| !lesson.is_suspended()) else { return false };
+        let nanoseconds = real.as_nanos() * u128::from(permille) / u128::from(NORMAL_SPEED);
+        let passed = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
+        self.due = self.due.max(self.timeline.now()) + passed;
+        lesson.run(self.due, &mut self.timeline);
+        if lesson.is_waiting() {
+            self.pause_here();
+            self.last_view = None;
+        }
+        true
+    }
+
+    /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command requires it.
+    pub(super) fn check_lesson_allows(&mut self, command: &Command) -> Result<(), Reply> {
+        let Some(lesson) = &mut self.lesson else { return Ok(()) };
+        let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
+        let resumes = matches!(command, Command::Run { far: RunLimit::Unlimited });
+        if is_clock || command.is_query() || (resumes && !lesson.is_waiting()) {
+            return Ok(());
+        }
+        let is_time_travel =
+            matches!(command, Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch);
+        if !is_time_travel && !lesson.allows_changes() {
+            return Err(Reply::failed(LESSON_LOCKED_ERROR));
+        }
+        lesson.suspend(&self.timeline);
+        if !is_time_travel {
+            // Time runs, so that the reader sees the effect.
+            self.is_paused = false;
+            self.due = self.timeline.now();
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,743 @@
+//! A simulated cluster that is shown in the console: it advances virtual time, runs commands, and returns views.
+//!
+//! Invariants: virtual time advances only when [`InteractiveSim::advance`] reports that real time has passed, multiplied by the speed, and never while paused. A
+//! view is of one moment. A command takes the virtual time that it needs at once; then the cluster pauses until real time has caught up, for at most
+//! two seconds. The same calls return the same views.
+//!
+//! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
+
+mod lesson;
+
+pub use lesson::SimLessonDriver;
+
+use crate::execute::with_http_url;
+use crate::sim::run::execute::resolve_brokers;
+use crate::sim::run::execute::tail::SimTail;
+use crate::sim::run::timeline::Timeline;
+use crate::sim::run::{RunPhase, SimRun};
+use crate::sim::world::World;
+use kafkarium_command::values::MessageApi;
+use kafkarium_command::{
+    Command, CommandDoc, CommandOutcome, Completion, Predicate, ProduceCommand, ProduceDraft, ProduceOptions, Reply,
+    RunLimit, command_docs, parse_line, resolve_selector,
+};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::cluster_api::{ClusterReport, EventPage, ReportScope};
+use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::messages::MessageRing;
+use kafkarium_observer::observation::Observer;
+use kafkarium_observer::view::{
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, ReadRequest,
+    SimulationInfo, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest, WireMessage, WireRequest,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The most events in one round: a few milliseconds of work.
+const ROUND_EVENTS_MAX: u32 = 2_000;
+/// The longest pause after a command, until real time has caught up, in milliseconds.
+const AHEAD_MAX_MS: u64 = 2_000;
+/// Thousandths: as fast as real time.
+const NORMAL_SPEED: u32 = 1_000;
+/// The slowest and the fastest, in thousandths of real time.
+const SPEEDS: std::ops::RangeInclusive<u32> = 10..=1_000_000;
+/// The most virtual time that `run until` takes.
+const RUN_UNTIL_MAX: Duration = Duration::from_secs(60);
+/// A view updates rates and offsets after this virtual time, in milliseconds.
+const PROGRESS_MS: u64 = 50;
+/// How many of the next messages are shown, or those of how many steps.
+const PREDICTED_MESSAGES: usize = 6;
+const PREDICTED_STEPS: usize = 320;
+
+/// A simulation that a user drives: it advances virtual time with real time, executes commands and returns views.
+pub struct InteractiveSim {
+    timeline: Timeline,
+    seed: u64,
+    is_paused: bool,
+    speed_permille: u32,
+    /// Up to when virtual time may advance now.
+    due: Instant,
+    /// Step, time, clock and branch of the last view.
+    last_view: Option<(u64, Instant, ClockMode, u32)>,
+    commands: Vec<CommandDoc>,
+    last_id: u64,
+    replies: Vec<CommandReply>,
+    background_reply: Option<(String, Reply)>,
+    has_reported_end: bool,
+    tails: BTreeMap<TailId, SimTail>,
+    /// The last forecast of messages, with its key.
+    prediction: Option<(PredictionKey, Vec<WireMessage>)>,
+    /// APIs at whose messages time is paused.
+    breakpoints: BTreeSet<&'static str>,
+    /// The lesson of this cluster.
+    lesson: Option<Box<dyn SimLessonDriver>>,
+    /// The address of the HTTP API.
+    http: Option<String>,
+}
+
+/// Finds messages at which time is paused.
+struct BreakpointWatcher {
+    breakpoints: BTreeSet<&'static str>,
+    next: u64,
+    /// The message's API, sender and receiver.
+    hit: Option<(&'static str, String)>,
+}
+
+impl BreakpointWatcher {
+    fn new(breaks: &BTreeSet<&'static str>, world: &World) -> BreakpointWatcher {
+        BreakpointWatcher {
+            breakpoints: breaks.clone(),
+            next: world.wire.as_ref().map_or(0, MessageRing::next_id),
+            hit: None,
+        }
+    }
+
+    /// Whether one was sent since the last look.
+    fn check(&mut self, world: &World) -> bool {
+        let Some(ring) = world.wire.as_ref().filter(|_| !self.breakpoints.is_empty()) else { return false };
+        let new = std::mem::replace(&mut self.next, ring.next_id())..ring.next_id();
+        self.hit = new.filter_map(|id| ring.api_and_route(id)).find(|(api, _)| self.breakpoints.contains(api));
+        self.hit.is_some()
+    }
+}
+
+/// The key of a forecast of messages: the moment (step, time, branch, commands given), whether routine counts, and the filter.
+type PredictionKey = ((u64, Instant, u32, usize), bool, String);
+
+impl InteractiveSim {
+    /// A run to watch from its beginning, at real time.
+    pub fn new(run: SimRun, seed: u64) -> InteractiveSim {
+        let timeline = Timeline::with_observer(run);
+        InteractiveSim {
+            due: timeline.now(),
+            timeline,
+            seed,
+            is_paused: false,
+            speed_permille: NORMAL_SPEED,
+            last_view: None,
+            commands: command_docs(),
+            last_id: 0,
+            replies: Vec::new(),
+            background_reply: None,
+            has_reported_end: false,
+            tails: BTreeMap::new(),
+            prediction: None,
+            breakpoints: BTreeSet::new(),
+            lesson: None,
+            http: None,
+        }
+    }
+
+    /// A run to watch that is paused at its beginning.
+    pub fn paused(run: SimRun, seed: u64) -> InteractiveSim {
+        InteractiveSim { is_paused: true, ..InteractiveSim::new(run, seed) }
+    }
+
+    /// Goes to the first broken rule of this branch, running it to its end to find it. False if every rule holds.
+    pub fn go_to_violation(&mut self) -> bool {
+        if self.timeline.violation().is_none() {
+            // In a copy, so that nothing changes if no rule is broken.
+            let mut ahead = self.timeline.clone();
+            while ahead.violation().is_none() && ahead.step().is_some() {}
+            if ahead.violation().is_none() {
+                return false;
+            }
+            self.timeline = ahead;
+        }
+        let Some(step) = self.timeline.violation().map(|broken| broken.step) else { return false };
+        self.timeline.go_to_step(step);
+        self.is_paused = true;
+        self.due = self.timeline.now();
+        true
+    }
+
+    /// The same, and reports which rule it is.
+    pub fn show_violation(&mut self) -> bool {
+        let is_broken = self.go_to_violation();
+        if let Some(broken) = self.timeline.violation().filter(|_| is_broken) {
+            let (reason, next) = (broken.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
+            self.push_reply(CommandId(0), "rewind --violation", CommandOutcome::Failed { reason, next });
+        }
+        is_broken
+    }
+
+    /// Whether its time is paused.
+    pub fn is_paused(&self) -> bool {
+        self.is_paused
+    }
+
+    /// The run, its past and its commands.
+    pub fn timeline(&self) -> &Timeline {
+        &self.timeline
+    }
+
+    /// Advances virtual time by real time multiplied by the speed. True if more is due than one round handles.
+    pub fn advance(&mut self, real: Duration) -> bool {
+        if self.is_paused || self.advance_lesson(real) {
+            return false;
+        }
+        let nanoseconds = real.as_nanos() * u128::from(self.speed_permille) / u128::from(NORMAL_SPEED);
+        self.due = self.due + Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
+        let mut events = 0;
+        let due = self.due;
+        let mut breaks = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
+        let is_behind = self.timeline.run_until(due, |world, _| {
+            events += 1;
+            breaks.check(world) || events >= ROUND_EVENTS_MAX
+        });
+        if let Some((api, route)) = breaks.hit {
+            self.pause_here();
+            let outcome = CommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
+            self.replies.push(CommandReply { id: CommandId(0), line: format!("break {api}"), outcome });
+            return false;
+        }
+        if is_behind {
+            // This machine is too slow for the speed: the remaining time is dropped.
+            self.due = self.timeline.now();
+        } else if self.timeline.phase() == RunPhase::Interactive {
+            self.timeline.run_to(due.max(self.timeline.now()));
+        }
+        self.check_run_end();
+        is_behind
+    }
+
+    /// Real time until the next event at this speed; `None` if there is none.
+    pub fn time_to_next_event(&self) -> Option<Duration> {
+        if self.is_paused {
+            return None;
+        }
+        let left = self.timeline.next_at()?.since(self.due);
+        let nanoseconds = left.as_nanos() * u128::from(NORMAL_SPEED) / u128::from(self.effective_speed_permille());
+        Some(Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX)))
+    }
+
+    /// Executes a command.
+    pub fn execute(&mut self, command: Command) -> Reply {
+        let command = command.redacted();
+        if let Err(refused) = self.check_lesson_allows(&command) {
+            return refused;
+        }
+        match command {
+            Command::Pause => self.set_paused(true),
+            Command::Run { far: RunLimit::Unlimited } => self.set_paused(false),
+            Command::Run { far: RunLimit::For(time) } => self.run_for(time),
+            Command::Run { far: RunLimit::Until(predicate) } => self.run_until(&predicate),
+            Command::Step { count, message: Some(filter), .. } => self.step_messages(count, &filter),
+            Command::Step { count, back, .. } => self.step(count, back),
+            Command::Break { api, off } => self.set_breakpoint(api, off),
+            Command::Rewind { by, to, violation, end } => self.rewind(by, to, violation, end),
+            Command::Branch => self.fork(),
+            Command::Speed { speed } if SPEEDS.contains(&speed.permille) => {
+                self.speed_permille = speed.permille;
+                Reply::done(format!("Time runs ×{speed}."))
+            }
+            Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
+            Command::Status => with_http_url(self.timeline.query(Command::Status), self.http.as_deref()),
+            command if command.is_query() => self.timeline.query(command),
+            command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
+            command => {
+                let reply = self.timeline.execute(command);
+                self.catch_up();
+                reply
+            }
+        }
+    }
+
+    fn set_paused(&mut self, is_paused: bool) -> Reply {
+        if self.is_paused == is_paused {
+            return Reply::failed(if is_paused { "paused already" } else { "time runs already" });
+        }
+        if !is_paused && self.timeline.phase() == RunPhase::Done {
+            return Reply::failed("the run is over: go back in it, or give a command in its past");
+        }
+        self.is_paused = is_paused;
+        self.due = self.timeline.now();
+        Reply::done(if is_paused { "Time is paused." } else { "Time runs." })
+    }
+
+    /// Pauses time at the requested moment. Returns the moment as text.
+    fn pause_here(&mut self) -> String {
+        self.is_paused = true;
+        self.due = self.timeline.now();
+        let now = self.timeline.now().as_millis();
+        format!("T {}.{:03} s, step {}", now / 1_000, now % 1_000, self.timeline.steps())
+    }
+
+    fn run_for(&mut self, time: Duration) -> Reply {
+        let end = self.timeline.now() + time;
+        let mut breaks = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
+        self.timeline.run_until(end, |world, _| breaks.check(world));
+        if let Some((api, route)) = breaks.hit {
+            return Reply::done(format!("Stopped at {api}: {route}. {}.", self.pause_here()));
+        }
+        self.timeline.run_to(end);
+        Reply::done(format!("{}.", self.pause_here()))
+    }
+
+    fn run_until(&mut self, predicate: &Predicate) -> Reply {
+        let end = self.timeline.now() + RUN_UNTIL_MAX;
+        let has_come = predicate.check(self.timeline.world()).holds
+            || self.timeline.run_until(end, |world, _| predicate.check(world).holds);
+        let seen = predicate.check(self.timeline.world()).observed;
+        let now = self.pause_here();
+        if has_come {
+            return Reply::done(format!("{seen}. {now}."));
+        }
+        Reply::timed_out(format!("{predicate} is still false: {seen} ({now})"))
+    }
+
+    fn step(&mut self, count: u64, back: bool) -> Reply {
+        let before = self.timeline.steps();
+        if back {
+            self.timeline.go_to_step(before.saturating_sub(count));
+        } else {
+            for _ in 0..count {
+                if self.timeline.step().is_none() {
+                    break;
+                }
+            }
+        }
+        let now = self.pause_here();
+        if self.timeline.steps() == before {
+            return Reply::failed(if back { "this is the beginning" } else { "this is the end of the run" });
+        }
+        Reply::done(format!("{now}."))
+    }
+
+    /// Continues until so many messages that match a filter have arrived.
+    fn step_messages(&mut self, count: u64, filter: &str) -> Reply {
+        let end = self.timeline.now() + RUN_UNTIL_MAX;
+        for _ in 0..count {
+            let arrivals = |world: &World| world.wire.as_ref().map(MessageRing::arrivals);
+            let mut last = arrivals(self.timeline.world());
+            let has_come = self.timeline.run_until(end, |world, _| {
+                let arrived = arrivals(world);
+                let is_new = std::mem::replace(&mut last, arrived) != arrived;
+                is_new && world.wire.as_ref().is_some_and(|ring| ring.matches_filter(ring.arrivals().1, filter))
+            });
+            if !has_come {
+                let now = self.pause_here();
+                return Reply::failed(format!("no such message has arrived ({now})"));
+            }
+        }
+        Reply::done(format!("{}.", self.pause_here()))
+    }
+
+    fn set_breakpoint(&mut self, api: Option<MessageApi>, off: bool) -> Reply {
+        match (api, off) {
+            (Some(MessageApi(api)), false) => {
+                self.breakpoints.insert(api);
+                Reply::done(format!("Time pauses at each {api}."))
+            }
+            (Some(MessageApi(api)), true) if self.breakpoints.remove(api) => Reply::done(format!("{api} passes.")),
+            (Some(MessageApi(api)), true) => Reply::failed(format!("time does not pause at {api}")),
+            (None, _) => {
+                self.breakpoints.clear();
+                Reply::done("Every message passes.")
+            }
+        }
+    }
+
+    fn rewind(&mut self, by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> Reply {
+        if violation {
+            if self.timeline.phase() == RunPhase::Interactive && self.timeline.violation().is_none() {
+                return Reply::failed("every rule holds so far, and this world has no end to run to");
+            }
+            if !self.go_to_violation() {
+                return Reply::failed("every rule holds to the end of the run");
+            }
+            let broken = self.timeline.violation().expect("it was found").violation.to_string();
+            return Reply::done(format!("{broken}. {}.", self.pause_here()));
+        }
+        let now = self.timeline.now();
+        let moment = match (by, to) {
+            (Some(by), _) => Instant(now.0.saturating_sub(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX))),
+            (None, Some(to)) => Instant::ZERO + to,
+            (None, None) => self.timeline.furthest(),
+        };
+        if end && !self.timeline.is_in_the_past() {
+            return Reply::failed("this is the latest moment already");
+        }
+        if end {
+            self.timeline.go_to_end();
+        } else {
+            self.timeline.go_to(moment);
+        }
+        Reply::done(format!("{}.", self.pause_here()))
+    }
+
+    fn fork(&mut self) -> Reply {
+        if !self.timeline.fork() {
+            return Reply::failed("nothing has come after this moment: a branch begins in the past (`rewind 5s`)");
+        }
+        Reply::done(format!("Branch {} begins here. {}.", self.timeline.branch() + 1, self.pause_here()))
+    }
+
+    /// Real time catches up with a command's virtual time, within [`AHEAD_MAX_MS`].
+    fn catch_up(&mut self) {
+        let now = self.timeline.now();
+        let least = Instant::from_millis(now.as_millis().saturating_sub(AHEAD_MAX_MS));
+        self.due = if self.is_paused { now } else { self.due.max(least) };
+    }
+
+    fn check_run_end(&mut self) {
+        if self.timeline.phase() != RunPhase::Done {
+            self.has_reported_end = false;
+        } else if !std::mem::replace(&mut self.has_reported_end, true) {
+            self.is_paused = true;
+            let summary = match self.timeline.violation() {
+                None => "The run is over: every rule held.".to_owned(),
+                Some(broken) => format!("The run is over. {} was broken.", broken.violation.rule),
+            };
+            let outcome = CommandOutcome::Done { summary, output: Vec::new() };
+            self.replies.push(CommandReply { id: CommandId(0), line: "end of the run".to_owned(), outcome });
+        }
+    }
+
+    fn clock(&self) -> ClockMode {
+        match (self.is_paused, self.timeline.is_in_the_past()) {
+            (false, _) => ClockMode::Live { speed_permille: self.effective_speed_permille() },
+            (true, true) => {
+                let behind = self.timeline.furthest().since(self.timeline.now());
+                ClockMode::Rewound { behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX) }
+            }
+            (true, false) => ClockMode::Paused { stale_ms: None },
+        }
+    }
+
+    /// The next messages, computed once for each moment and filter.
+    fn predict_messages(&mut self, request: &WireRequest) -> Vec<WireMessage> {
+        let timeline = &self.timeline;
+        let moment = (timeline.steps(), timeline.now(), timeline.branch(), timeline.commands().len());
+        let key = (moment, request.routine, request.filter.clone());
+        match &self.prediction {
+            Some((known, messages)) if *known == key => messages.clone(),
+            _ => {
+                let messages = timeline.predict_messages(request, PREDICTED_MESSAGES, PREDICTED_STEPS);
+                self.prediction = Some((key, messages.clone()));
+                messages
+            }
+        }
+    }
+
+    fn next_id(&mut self) -> CommandId {
+        self.last_id += 1;
+        CommandId(self.last_id)
+    }
+
+    fn push_reply(&mut self, id: CommandId, line: &str, outcome: CommandOutcome) {
+        self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
+    }
+
+    pub fn reject(&mut self, line: &str, reason: &str) -> CommandId {
+        let id = self.next_id();
+        self.push_reply(id, line, CommandOutcome::Failed { reason: reason.to_owned(), next: String::new() });
+        id
+    }
+
+    fn observer(&self) -> &Observer {
+        self.timeline.observer()
+    }
+
+    /// Sets the address of the HTTP API.
+    pub fn set_http_url(&mut self, url: &str) {
+        self.http = Some(url.to_owned());
+        self.last_view = None;
+    }
+
+    /// What there is now.
+    pub fn report(&self, scope: &ReportScope) -> ClusterReport {
+        self.timeline.report(self.clock(), scope)
+    }
+
+    /// The events after one, by its number.
+    pub fn events_after(&self, after: u64) -> EventPage {
+        self.observer().events_after(after)
+    }
+}
+
+impl ConsoleBackend for InteractiveSim {
+    fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
+        let clock = self.clock();
+        self.last_view = Some((self.timeline.steps(), self.timeline.now(), clock, self.timeline.branch()));
+        let mut view = self.timeline.refreshed_observer(clock, request).view(request);
+        if let Some(request) = &request.wire {
+            view.wire = self.timeline.world().wire.as_ref().map(|ring| ring.view(request, self.is_paused));
+            if let Some(wire) = view.wire.as_mut().filter(|_| self.is_paused) {
+                wire.following = self.predict_messages(request);
+            }
+            if let Some(wire) = view.wire.as_mut() {
+                wire.at_us = self.timeline.now().0 / 1_000;
+                wire.breaks = self.breakpoints.iter().copied().collect();
+            }
+        }
+        if let (Some(link), Some(ring)) =
+            (view.link_faults.as_mut().and_then(|faults| faults.link.as_mut()), &self.timeline.world().wire)
+        {
+            link.traffic = Some(ring.link_traffic(link.ends, self.timeline.now()));
+        }
+        view.host.world = Some(SimulationInfo {
+            seed: self.seed,
+            branch: self.timeline.branch() + 1,
+            steps: self.timeline.steps(),
+            is_past: self.timeline.is_in_the_past(),
+        });
+        view.host.http.clone_from(&self.http);
+        view.lesson = self.lesson_view();
+        Arc::new(view)
+    }
+
+    fn command_history(&self) -> Result<CommandHistory, String> {
+        if self.timeline.has_plan() {
+            let seed = self.seed;
+            return Err(format!("this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-demo FILE`"));
+        }
+        Ok(self.timeline.command_history(self.seed))
+    }
+
+    fn changed(&mut self) -> ViewChange {
+        let Some((steps, at, clock, branch)) = self.last_view else { return ViewChange::State };
+        let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock());
+        if !is_same_mode || branch != self.timeline.branch() || self.timeline.now() < at {
+            return ViewChange::State;
+        }
+        if self.is_paused {
+            return if steps == self.timeline.steps() { ViewChange::Nothing } else { ViewChange::State };
+        }
+        match self.observer().change_since_view() {
+            ViewChange::Progress if self.timeline.now() < at.plus_millis(PROGRESS_MS) => ViewChange::Nothing,
+            change => change,
+        }
+    }
+
+    fn submit(&mut self, line: &str) -> CommandId {
+        let id = self.next_id();
+        let outcome = match parse_line(line) {
+            Ok(command) => self.execute(command).into_outcome(),
+            Err(error) => CommandOutcome::Failed { reason: error.to_string(), next: String::new() },
+        };
+        self.push_reply(id, line, outcome);
+        id
+    }
+
+    fn replies(&mut self) -> Vec<CommandReply> {
+        std::mem::take(&mut self.replies)
+    }
+
+    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+        self.observer().predict_effect(&parse_line(line).ok()?)
+    }
+
+    fn undo_of(&self, line: &str) -> Option<String> {
+        let pinned =
+            resolve_selector(parse_line(line).ok()?, |selector| resolve_brokers(self.timeline.world(), selector))
+                .ok()?;
+        pinned.undo().map(|undo| undo.to_string())
+    }
+
+    fn complete(&self, line: &str) -> Completion {
+        kafkarium_command::complete(line, self.observer())
+    }
+
+    fn commands(&self) -> &[CommandDoc] {
+        &self.commands
+    }
+
+    fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        self.observer().topic_summaries(containing, limit)
+    }
+
+    /// A question is independent of a lesson, and does not wait for it.
+    fn send_query(&mut self, line: &str) {
+        let reply = match parse_line(line) {
+            Ok(command) if command.is_query() => self.timeline.query(command),
+            Ok(command) => Reply::failed(format!("`{command}` is no question")),
+            Err(error) => Reply::failed(error.to_string()),
+        };
+        self.background_reply = Some((line.to_owned(), reply));
+    }
+
+    fn poll_query(&mut self) -> Option<(String, Reply)> {
+        self.background_reply.take()
+    }
+
+    fn lesson_action(&mut self, action: LessonAction) {
+        self.handle_lesson_action(&action);
+    }
+
+    fn produce(&mut self, draft: &ProduceDraft) -> CommandId {
+        let id = self.next_id();
+        let command = Command::Produce(ProduceCommand::Records(ProduceOptions::from_draft(draft)));
+        let line = command.to_string();
+        let outcome = self.execute(command).into_outcome();
+        self.push_reply(id, &line, outcome);
+        id
+    }
+
+    fn open_reader(&mut self, request: &ReadRequest) -> TailId {
+        self.last_id += 1;
+        let id = TailId(self.last_id);
+        self.tails.insert(id, SimTail::new(request));
+        id
+    }
+
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+        let world = self.timeline.world();
+        self.tails.get_mut(&tail).map(|tail| tail.poll(world, limit)).unwrap_or_default()
+    }
+
+    fn close_tail(&mut self, tail: TailId) {
+        self.tails.remove(&tail);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_observer::view::TailStart;
+
+    fn demo_sim(seed: u64) -> InteractiveSim {
+        let mut sim = InteractiveSim::new(SimRun::interactive(seed, 3), seed);
+        execute_line(&mut sim, "demo");
+        sim
+    }
+
+    fn execute_line(sim: &mut InteractiveSim, line: &str) -> Reply {
+        sim.execute(parse_line(line).expect("a command"))
+    }
+
+    /// Advances real time in small parts, as a thread does.
+    fn advance(sim: &mut InteractiveSim, seconds: u64) {
+        for _ in 0..seconds * 100 {
+            while sim.advance(Duration::ZERO) {}
+            sim.advance(Duration::from_millis(10));
+        }
+    }
+
+    #[test]
+    fn virtual_time_passes_with_real_time_times_the_speed_and_not_while_paused() {
+        let mut sim = demo_sim(1);
+        advance(&mut sim, 1);
+        assert_eq!(sim.timeline().now().as_millis(), 1_001);
+        assert!(execute_line(&mut sim, "speed 0.01").is_done());
+        advance(&mut sim, 1);
+        assert_eq!(sim.timeline().now().as_millis(), 1_011);
+        assert!(execute_line(&mut sim, "speed 10").is_done());
+        advance(&mut sim, 1);
+        assert_eq!(sim.timeline().now().as_millis(), 11_011);
+        assert!(execute_line(&mut sim, "pause").is_done());
+        advance(&mut sim, 1);
+        assert_eq!((sim.timeline().now().as_millis(), sim.time_to_next_event()), (11_011, None));
+        assert!(!execute_line(&mut sim, "speed 0.001").is_done());
+        assert!(!execute_line(&mut sim, "speed 1001").is_done());
+    }
+
+    #[test]
+    fn the_same_history_gives_the_same_view_however_often_it_is_viewed() {
+        let request = ViewRequest::default();
+        let final_view = |is_viewed: bool| {
+            let mut sim = demo_sim(7);
+            advance(&mut sim, 2);
+            assert!(execute_line(&mut sim, "kill leader of orders-0").is_done());
+            for _ in 0..10 {
+                advance(&mut sim, 1);
+                let _ = is_viewed.then(|| sim.view(&request));
+            }
+            let mut view = (*sim.view(&request)).clone();
+            // These charts depend on when a view was requested.
+            view.timeline.bytes_in.clear();
+            view.timeline.stalls.clear();
+            (view.rows, view.ledger, view.timeline.events, view.faults, view.host)
+        };
+        assert_eq!(final_view(false), final_view(true));
+    }
+
+    #[test]
+    fn a_killed_broker_is_shown_dead_and_the_ledger_loses_nothing() {
+        let mut sim = demo_sim(3);
+        advance(&mut sim, 2);
+        let id = resolve_brokers(sim.timeline().world(), &"leader of orders-0".parse().expect("a broker"))
+            .expect("a leader")[0];
+        assert!(execute_line(&mut sim, "kill leader of orders-0").is_done());
+        advance(&mut sim, 3);
+        let view = sim.view(&ViewRequest::default());
+        let card = view.brokers.iter().find(|card| card.id == id).expect("a card");
+        assert!(card.state.is_dead(), "{:?}", card.state);
+        let row = view.rows.rows.iter().find(|row| row.name.to_string() == "orders-0").expect("a row");
+        assert!(row.leader.is_some_and(|leader| leader != id));
+        let ledger = view.ledger.expect("producers");
+        assert!(ledger.acked > 100 && ledger.lost == 0 && ledger.readable > 100, "{ledger:?}");
+        assert!(execute_line(&mut sim, "undo").is_done());
+        advance(&mut sim, 3);
+        let view = sim.view(&ViewRequest::default());
+        assert!(view.faults.is_empty() && view.brokers.iter().all(|card| !card.state.is_dead()));
+        assert!(execute_line(&mut sim, "undo").is_done(), "the load can be taken back too");
+        assert!(!execute_line(&mut sim, "undo").is_done(), "nothing is left to undo");
+    }
+
+    fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
+        (sim.timeline().now().as_millis(), sim.timeline().steps(), sim.timeline().world().trace.hash())
+    }
+
+    #[test]
+    fn stepping_and_rewinding_return_to_the_same_state() {
+        let mut sim = demo_sim(5);
+        advance(&mut sim, 3);
+        assert!(execute_line(&mut sim, "step 10").is_done());
+        let there = position(&sim);
+        assert!(execute_line(&mut sim, "step --back").is_done());
+        assert_eq!(position(&sim).1, there.1 - 1);
+        assert!(execute_line(&mut sim, "step").is_done());
+        assert_eq!(position(&sim), there);
+        assert!(execute_line(&mut sim, "rewind 2s").is_done());
+        assert!(position(&sim).0 < there.0 - 1_900);
+        assert!(matches!(sim.view(&ViewRequest::default()).clock, ClockMode::Rewound { behind_ms: 1_900.. }));
+        assert!(execute_line(&mut sim, "rewind --end").is_done());
+        assert_eq!(position(&sim), there);
+        assert!(!execute_line(&mut sim, "rewind --end").is_done(), "this is the latest moment already");
+        assert!(!execute_line(&mut sim, "branch").is_done(), "nothing comes after it");
+        assert!(!execute_line(&mut sim, "rewind --violation").is_done(), "every rule holds");
+    }
+
+    #[test]
+    fn a_command_in_the_past_and_branch_forget_what_came_after() {
+        let mut sim = demo_sim(5);
+        advance(&mut sim, 2);
+        assert!(execute_line(&mut sim, "kill leader of orders-0").is_done());
+        advance(&mut sim, 2);
+        assert!(execute_line(&mut sim, "rewind --to 1500ms").is_done());
+        assert_eq!(sim.timeline().commands().len(), 2, "the demo load and the kill");
+        assert!(execute_line(&mut sim, "branch").is_done());
+        assert_eq!((sim.timeline().branch(), sim.timeline().commands().len()), (1, 1));
+        assert!(execute_line(&mut sim, "run 2s").is_done());
+        assert_eq!(position(&sim).0, 3_500);
+        assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::sim::world::PowerState::On));
+        assert!(execute_line(&mut sim, "run until log-end orders-0 > 100").is_done());
+        let mut quiet = InteractiveSim::new(SimRun::interactive(5, 3), 5);
+        assert!(!execute_line(&mut quiet, "run until alive = 1").is_done(), "nobody dies");
+    }
+
+    #[test]
+    fn a_form_writes_and_a_tail_reads_without_changing_the_world() {
+        let mut sim = demo_sim(6);
+        advance(&mut sim, 2);
+        let tail = sim.open_tail("orders", TailStart::Last(3));
+        let before = position(&sim);
+        let read = sim.poll_tail(tail, 100).records;
+        assert!((3..=18).contains(&read.len()), "three of each of six partitions at most: {}", read.len());
+        assert_eq!((position(&sim), sim.poll_tail(tail, 100).records.len()), (before, 0));
+        let draft = ProduceDraft { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceDraft::default() };
+        sim.produce(&draft);
+        let done = |reply: &CommandReply| matches!(reply.outcome, CommandOutcome::Done { .. });
+        assert!(sim.replies().iter().all(done));
+        advance(&mut sim, 1);
+        let read = sim.poll_tail(tail, 10_000).records;
+        assert_eq!(read.iter().filter(|record| record.value.is_none() && record.partition == 1).count(), 2);
+        assert!(execute_line(&mut sim, "rewind 2500ms").is_done());
+        assert!(sim.poll_tail(tail, 10_000).records.is_empty(), "nothing is newer than what was read");
+        sim.close_tail(tail);
+        let nothing = sim.open_tail("nothing", TailStart::Start);
+        assert_eq!(sim.poll_tail(nothing, 1).problem, "there is no topic nothing");
+    }
+}

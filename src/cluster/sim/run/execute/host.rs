@@ -1,0 +1,306 @@
+//! The simulated host's part of commands.
+
+use super::clients::SimWorkload;
+use super::query::{self, leader_of, newest_image, pipelines};
+use super::tail::SimTail;
+use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_elections, resolve_brokers};
+use crate::execute::{BrokerInfo, DiskFault, Host, NOT_SECURED_ERROR, ProcessState, StopMode};
+use crate::sim::run::RunPhase;
+use crate::sim::run::timeline::Timeline;
+use crate::sim::world::disk::DiskFailure;
+use crate::sim::world::{PowerState, SimNode, World};
+use kafkarium_admin::Transport;
+use kafkarium_command::link_faults::{CLIENTS, DropRule, Link, LinkFaults};
+use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::{
+    BrokerSelector, Command, DisplayRecord, DropCommand, ElectCommand, LinkCommand, MessageDirection, Predicate, Reply,
+};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::io::LogRead;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::view::{BrokerState, Pipelines, ReadRequest, TailBatch};
+use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_protocol::peer::PeerMessage;
+use kafkarium_workload::commands::WorkloadClients;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+fn node_mut(timeline: &mut Timeline, id: BrokerId) -> &mut SimNode {
+    timeline.run_mut().world.nodes.get_mut(&id).expect("a broker that was resolved")
+}
+
+/// Sends what a link has held, if possible.
+fn release_held(world: &mut World, link: Link, released: Vec<PeerMessage>) {
+    for message in released {
+        world.transmit(link.0, link.1, world.now, message);
+    }
+    world.release_stopped(link);
+}
+
+/// What a broker does, or how it has ended.
+fn broker_state(timeline: &Timeline, id: BrokerId) -> BrokerState {
+    let state = query::broker_state(timeline.world(), id).unwrap_or(BrokerState::Killed);
+    if state.is_dead() { timeline.exit_state(id).unwrap_or(state) } else { state }
+}
+
+impl Host for Timeline {
+    fn execute_specific(&mut self, command: &Command) -> Option<Reply> {
+        Some(match command {
+            Command::Message(command) => {
+                self.run_mut().world.apply_message_command(command).map_or_else(Reply::failed, Reply::done)
+            }
+            Command::Plant { bug } => {
+                self.run_mut().world.plant_mutant(bug.0);
+                Reply::done(match bug.0 {
+                    Some(mutant) => format!("Brokers that start from now on have it: {}.", mutant.info().breaks),
+                    None => "Brokers that start from now on keep to the rules.".to_owned(),
+                })
+            }
+            Command::Elect(ElectCommand::Align) => align_elections(self),
+            Command::Pause
+            | Command::Run { .. }
+            | Command::Speed { .. }
+            | Command::Step { .. }
+            | Command::Rewind { .. }
+            | Command::Branch
+            | Command::Break { .. } => {
+                Reply::unavailable(format!("`{command}` is the host's that shows the world, not the world's"))
+            }
+            _ => return None,
+        })
+    }
+
+    fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        resolve_brokers(self.world(), selector)
+    }
+
+    fn query_cluster<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
+        query(self.world())
+    }
+
+    fn pipelines(&mut self) -> Pipelines {
+        pipelines(self.world())
+    }
+
+    /// Reads records without a trace in the run, and without virtual time.
+    fn read_records(&mut self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        let TailBatch { records, problem, .. } = SimTail::new(request).poll(self.world(), max);
+        if records.is_empty() && !problem.is_empty() { Err(problem) } else { Ok(records) }
+    }
+
+    fn wait_until(&mut self, predicate: &Predicate, within: Duration) -> PredicateResult {
+        let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
+        advance_until(self, within_ms, |world| predicate.check(world).holds);
+        predicate.check(self.world())
+    }
+
+    fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
+        newest_image(self.world()).cloned()
+    }
+
+    fn process_state(&mut self, id: BrokerId) -> Option<ProcessState> {
+        self.world().nodes.get(&id).map(|node| match node.power {
+            PowerState::On => ProcessState::Running,
+            PowerState::Suspended => ProcessState::Suspended,
+            PowerState::Off => ProcessState::Ended,
+        })
+    }
+
+    fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
+        let config = &self.world().nodes.get(&id)?.config;
+        Some((config.directory, config.initial_voters.contains_key(&id)))
+    }
+
+    fn list_brokers(&mut self) -> Vec<BrokerInfo> {
+        let world = self.world();
+        let image = newest_image(world);
+        let count = |is_counted: &dyn Fn(&PartitionState) -> bool| {
+            let states = image.into_iter().flat_map(|image| image.partitions());
+            u32::try_from(states.filter(|(_, _, state)| is_counted(state)).count()).unwrap_or(u32::MAX)
+        };
+        let listed = |(id, node): (&BrokerId, &SimNode)| BrokerInfo {
+            id: *id,
+            port: node.config.port,
+            state: broker_state(self, *id),
+            leaders: count(&|state| leader_of(world, state) == Some(*id)),
+            replicas: count(&|state| state.replicas.contains(id)),
+            rack: node.config.rack.clone(),
+        };
+        world.nodes.iter().map(listed).collect()
+    }
+
+    /// A broker whose controlled shutdown takes too long is killed, as by a service manager.
+    fn stop_broker(&mut self, id: BrokerId, how: StopMode) {
+        let run = self.run_mut();
+        match how {
+            StopMode::Kill => run.world.kill(id),
+            StopMode::PowerLoss => run.world.power_loss(id),
+            StopMode::Stop => {
+                run.world.resume(id);
+                let outcome = run.world.stop(id);
+                run.check(&outcome);
+                if !advance_until(self, COMMAND_TIMEOUT_MS, |world| world.nodes[&id].power == PowerState::Off) {
+                    self.run_mut().world.kill(id);
+                }
+            }
+        }
+    }
+
+    fn set_suspended(&mut self, id: BrokerId, is_suspended: bool) {
+        let world = &mut self.run_mut().world;
+        if is_suspended { world.suspend(id) } else { world.resume(id) }
+    }
+
+    fn replace_disk(&mut self, id: BrokerId) -> Result<(), String> {
+        self.run_mut().world.wipe(id);
+        Ok(())
+    }
+
+    fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
+        let run = self.run_mut();
+        let outcome = run.world.start(id);
+        run.check(&outcome);
+        if run.world.nodes[&id].power == PowerState::Off {
+            return Err(format!("broker {id} cannot read its disk"));
+        }
+        Ok(())
+    }
+
+    fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
+        let serves = |world: &World| world.nodes[&id].broker.as_ref().is_some_and(|broker| !broker.is_fenced());
+        if advance_until(self, COMMAND_TIMEOUT_MS, serves) {
+            return Ok(());
+        }
+        let reason = format!(
+            "broker {id} runs and is still fenced after {} s: is there a controller?",
+            COMMAND_TIMEOUT_MS / 1_000
+        );
+        Err(Reply::timed_out(reason))
+    }
+
+    fn add_broker(&mut self) -> Result<BrokerId, String> {
+        let id = self.run_mut().world.add_broker();
+        self.start_broker(id)?;
+        Ok(id)
+    }
+
+    fn check_removal_allowed(&self) -> Result<(), String> {
+        if self.phase() != RunPhase::Interactive {
+            return Err("the brokers of a seed's run stay: its faults are meant for them".to_owned());
+        }
+        Ok(())
+    }
+
+    fn forget_broker(&mut self, id: BrokerId) -> Result<(), String> {
+        self.run_mut().world.remove_broker(id);
+        Ok(())
+    }
+
+    fn change_links(&mut self, command: &LinkCommand) {
+        let world = &mut self.run_mut().world;
+        for (from, to) in command.link().directed() {
+            let released = world.links.update_faults((from, to), |faults| command.apply_to(faults));
+            if matches!(command, LinkCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
+                world.network.link_mut(from, to).is_cut = false;
+            }
+            release_held(world, (from, to), released);
+        }
+    }
+
+    fn drop_next(&mut self, command: &DropCommand) {
+        let DropCommand::Next { traffic, broker, count } = command;
+        let of_responses = traffic.direction == MessageDirection::Response;
+        let drops = DropRule { of_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
+        self.run_mut().world.links.drop_next(drops);
+    }
+
+    fn change_disk(&mut self, id: BrokerId, fault: DiskFault) {
+        let node = node_mut(self, id);
+        match fault {
+            DiskFault::Slow(by) => node.write_delay = by,
+            DiskFault::Full => node.disk.set_fault(Some(DiskFailure::Full)),
+            DiskFault::Failing => node.disk.set_fault(Some(DiskFailure::Failing)),
+            DiskFault::None => node.heal_disk(),
+        }
+    }
+
+    fn corrupt(&mut self, id: BrokerId, partition: Option<PartitionId>, offset: Option<i64>) -> Result<String, String> {
+        let node = node_mut(self, id);
+        // Damages the end of a stopped broker's journal; the next start truncates it.
+        if partition.is_none() && node.power == PowerState::Off && node.damage_tail().is_some() {
+            return Ok(String::new());
+        }
+        let disk = &mut node.disk;
+        let data = disk.logs().into_iter().filter(|log| log.partition != PartitionId::METADATA);
+        let largest = data.max_by_key(|log| log.end_offset - log.start_offset).map(|log| log.partition);
+        let is_damaged = partition.or(largest).is_some_and(|partition| disk.corrupt_batch(partition, offset));
+        if is_damaged { Ok(String::new()) } else { Err(format!("broker {id} has no such batch")) }
+    }
+
+    fn skew_clock(&mut self, id: BrokerId, ms: i64) {
+        node_mut(self, id).skew_ms = ms;
+    }
+
+    /// Simulated clients have no users of their own: only certificates can change.
+    fn change_certificates(&mut self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
+        let expired = self.run_mut().world.expired_certs.as_mut().ok_or(NOT_SECURED_ERROR)?;
+        match ids {
+            Some(ids) if is_expired => expired.extend(ids.iter().copied()),
+            Some(ids) => expired.retain(|id| !ids.contains(id)),
+            None => expired.clear(),
+        }
+        Ok(())
+    }
+
+    fn heal(&mut self) {
+        let world = &mut self.run_mut().world;
+        world.expired_certs.iter_mut().for_each(BTreeSet::clear);
+        world.network.heal();
+        world.links.clear_drops();
+        let faulty: Vec<_> = world.links.faulty().map(|(link, _)| link).collect();
+        for (from, to) in faulty {
+            let released = world.links.update_faults((from, to), |faults| *faults = LinkFaults::default());
+            release_held(world, (from, to), released);
+        }
+        let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
+        for id in ids {
+            self.run_mut().world.resume(id);
+            let node = node_mut(self, id);
+            node.heal_disk();
+            node.skew_ms = 0;
+        }
+    }
+
+    /// Nothing else heals faults while a command takes time.
+    fn heal_count(&mut self) -> u64 {
+        0
+    }
+
+    fn cluster_time(&self) -> Instant {
+        self.now()
+    }
+
+    fn sleep(&mut self, time: Duration, _heals: u64) -> bool {
+        advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| false);
+        true
+    }
+
+    fn take_undo(&mut self) -> Result<Option<Command>, String> {
+        Ok(self.undo_stack().pop())
+    }
+
+    fn clear_undo(&mut self) {
+        self.undo_stack().clear();
+    }
+
+    fn clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+        Box::new(SimWorkload(self))
+    }
+
+    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+        Ok(Box::new(SimTransport::new(self)))
+    }
+}

@@ -1,0 +1,228 @@
+//! Executes the command language on a simulated cluster.
+//!
+//! Invariants: a command advances virtual time until its effect is complete. The same command at the same point in time has the same effect.
+//!
+//! Not here: the meaning and the reply of a command (`cluster/execute`), and the speed of time, which the host controls that shows the cluster
+//! (`stage`).
+
+mod clients;
+mod host;
+mod query;
+pub mod tail;
+#[cfg(test)]
+mod tests;
+
+pub use query::newest_image;
+use query::{coordinator_of, has_groups};
+
+use crate::sim::run::timeline::Timeline;
+use crate::sim::world::{PowerState, World, wall_time};
+use kafkarium_admin::Transport;
+use kafkarium_client::RequestTarget;
+use kafkarium_command::predicate::ClusterQuery;
+use kafkarium_command::{
+    BrokerSelector, Command, DiskCommand, ElectCommand, ProduceCommand, Reply, TopicCommand, resolve_selector,
+};
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::ids::BrokerId;
+use std::time::Duration;
+
+/// How long a command can take, in virtual milliseconds.
+const COMMAND_TIMEOUT_MS: u64 = 20_000;
+/// The timeout of a request, in virtual milliseconds.
+const REQUEST_TIMEOUT_MS: u64 = 10_000;
+/// The same for requests whose response is optional.
+const SHORT_TIMEOUT_MS: u64 = 500;
+/// How long a command waits for an election, in virtual milliseconds.
+const ELECTION_TIMEOUT_MS: u64 = 10_000;
+
+/// A message arrives within this virtual time, in milliseconds, unless its link is slow.
+const IN_FLIGHT_MS: u64 = 5;
+/// Aligned election timers end after this virtual time, in milliseconds.
+const ALIGNED_AFTER_MS: u64 = 100;
+
+/// A cluster forms in less virtual time than this, in milliseconds.
+const STARTUP_TIMEOUT_MS: u64 = 10_000;
+
+/// Executes a command.
+pub(in crate::sim) fn execute(timeline: &mut Timeline, command: &Command) -> Reply {
+    let makes_topics = matches!(
+        command,
+        Command::Demo | Command::Topic(TopicCommand::Create { .. }) | Command::Produce(ProduceCommand::Records(_))
+    );
+    if makes_topics {
+        let left_ms = STARTUP_TIMEOUT_MS.saturating_sub(timeline.now().as_millis());
+        advance_until(timeline, left_ms, has_started_up);
+    }
+    timeline.run_mut().world.may_lose_records |= may_lose_records(command);
+    crate::execute::execute(timeline, command)
+}
+
+/// Whether a command may destroy more than Kafka's contract survives, or allow an election that does.
+fn may_lose_records(command: &Command) -> bool {
+    match command {
+        Command::Powerloss { .. } | Command::Wipe { .. } | Command::Plant { .. } => true,
+        Command::Disk(disk) => matches!(disk, DiskCommand::Corrupt { .. }),
+        Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
+        Command::Topic(_) | Command::Config(_) => command.to_string().contains("unclean.leader.election.enable=true"),
+        _ => false,
+    }
+}
+
+/// Lets the election timers of all voters but the leader end at the same moment.
+fn align_elections(timeline: &mut Timeline) -> Reply {
+    // Messages that a dead leader has sent would reset them.
+    advance_until(timeline, IN_FLIGHT_MS, |_| false);
+    let world = &mut timeline.run_mut().world;
+    let at = world.now.plus_millis(ALIGNED_AFTER_MS);
+    world.align_elections(at);
+    Reply::done(format!("The voters' timers end together in {ALIGNED_AFTER_MS} ms."))
+}
+
+/// Whether every broker in its first run is unfenced: a live cluster is up before it gets commands.
+fn has_started_up(world: &World) -> bool {
+    let first_runs = world.nodes.values().filter(|node| node.incarnation == 1 && node.power == PowerState::On);
+    first_runs.filter_map(|node| node.broker.as_ref()).all(|broker| !broker.is_fenced())
+}
+
+/// The brokers that `selector` means now.
+pub fn resolve_brokers(world: &World, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+    let ids = match selector {
+        BrokerSelector::Ids(ids) => match ids.iter().find(|id| !world.nodes.contains_key(id)) {
+            Some(unknown) => return Err(format!("there is no broker {unknown}")),
+            None => ids.clone(),
+        },
+        BrokerSelector::LeaderOf(partition) => match world.leader(partition) {
+            Some(Some(leader)) => vec![leader],
+            Some(None) => return Err(format!("{partition} has no leader")),
+            None => return Err(format!("there is no partition {partition}")),
+        },
+        BrokerSelector::Controller => match world.controller().flatten() {
+            Some(broker) => vec![broker],
+            None => return Err("there is no controller now".to_owned()),
+        },
+        BrokerSelector::CoordinatorOf(group) => match coordinator_of(world, group) {
+            Some(broker) => vec![broker],
+            None => return Err(format!("{group} has no coordinator now")),
+        },
+        BrokerSelector::Killed => {
+            let dead = world.nodes.iter().filter(|(_, node)| node.power == PowerState::Off);
+            dead.map(|(id, _)| *id).collect()
+        }
+    };
+    if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
+}
+
+/// The command with the ids of its brokers. If there is no leader, controller or coordinator now, this waits for the next election.
+///
+/// # Errors
+/// If there is no such broker, or no election in time.
+pub(in crate::sim) fn pin_brokers(timeline: &mut Timeline, command: &Command) -> Result<Command, String> {
+    let now =
+        |timeline: &Timeline| resolve_selector(command.clone(), |selector| resolve_brokers(timeline.world(), selector));
+    let found = now(timeline);
+    if found.is_ok() || !awaits_election(timeline.world(), command) {
+        return found;
+    }
+    advance_until(timeline, ELECTION_TIMEOUT_MS, |world| {
+        resolve_selector(command.clone(), |selector| resolve_brokers(world, selector)).is_ok()
+    });
+    now(timeline)
+}
+
+/// Whether a command means a leader, controller or coordinator that is yet to be elected.
+pub(in crate::sim) fn awaits_election(world: &World, command: &Command) -> bool {
+    let mut awaits = false;
+    let _ = resolve_selector(command.clone(), |selector| {
+        awaits |= match selector {
+            BrokerSelector::Controller => world.controller().flatten().is_none(),
+            BrokerSelector::LeaderOf(partition) => world.leader(partition) == Some(None),
+            BrokerSelector::CoordinatorOf(group) => coordinator_of(world, group).is_none() && has_groups(world),
+            BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
+        };
+        resolve_brokers(world, selector)
+    });
+    awaits
+}
+
+/// Advances virtual time until `condition` returns true. Returns whether it did.
+fn advance_until(timeline: &mut Timeline, milliseconds: u64, condition: impl Fn(&World) -> bool) -> bool {
+    let end = timeline.now().plus_millis(milliseconds);
+    loop {
+        if condition(timeline.world()) {
+            return true;
+        }
+        if timeline.next_at().is_none_or(|at| at > end) || timeline.advance().is_none() {
+            return false;
+        }
+    }
+}
+
+/// Sends requests to simulated brokers, and advances time until they have responded.
+struct SimTransport<'a> {
+    timeline: &'a mut Timeline,
+    give_up_at: Instant,
+    next: usize,
+}
+
+impl SimTransport<'_> {
+    fn new(timeline: &mut Timeline) -> SimTransport<'_> {
+        let give_up_at = timeline.now().plus_millis(COMMAND_TIMEOUT_MS);
+        SimTransport { timeline, give_up_at, next: 0 }
+    }
+
+    /// Sends a request, and waits for the response for at most so many milliseconds.
+    fn send_with_timeout(&mut self, to: RequestTarget, request: Request, timeout_ms: u64) -> Result<Response, String> {
+        let world = self.timeline.world();
+        let running: Vec<BrokerId> =
+            world.nodes.iter().filter(|(_, node)| node.power == PowerState::On).map(|(id, _)| *id).collect();
+        let broker = match to {
+            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) if world.nodes.contains_key(&broker) => {
+                broker
+            }
+            RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
+                return Err(format!("there is no broker {broker}"));
+            }
+            RequestTarget::Any if running.is_empty() => return Err("no broker runs".to_owned()),
+            RequestTarget::Any => running[self.next % running.len()],
+        };
+        let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
+        let end = self.timeline.now().plus_millis(timeout_ms);
+        loop {
+            match self.timeline.run_mut().world.take_admin_response(request_id) {
+                Some(Some(response)) => return Ok(response),
+                Some(None) => {
+                    self.next += 1;
+                    return Err(format!("broker {broker} closed the connection"));
+                }
+                None => {}
+            }
+            if self.timeline.next_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
+                self.next += 1;
+                return Err(format!("broker {broker} does not answer"));
+            }
+        }
+    }
+}
+
+impl Transport for SimTransport<'_> {
+    fn wall_ms(&self) -> i64 {
+        wall_time(self.timeline.now()).0
+    }
+
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        self.send_with_timeout(to, request, REQUEST_TIMEOUT_MS)
+    }
+
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+        self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
+    }
+
+    fn wait(&mut self, pause: Duration) -> bool {
+        let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(REQUEST_TIMEOUT_MS);
+        advance_until(self.timeline, pause_ms, |_| false);
+        // At the end of a run time passes no more.
+        self.timeline.next_at().is_some() && self.timeline.now() < self.give_up_at
+    }
+}

@@ -1,0 +1,204 @@
+//! The values for conditions in a simulated cluster, at the present moment.
+//!
+//! Invariants: metadata is that of the broker that has applied most of it, or had before the last one stopped. The
+//! functions are those of a live cluster (`engine/controller/partition_health.rs`, `engine/group/offsets.rs`,
+//! `picture/pipelines`). The state of records comes from their consumers.
+
+use crate::sim::run::observer_feed;
+use crate::sim::world::{PowerState, SimNode, World, wall_time};
+use kafkarium_command::PartitionArg;
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterQuery, GroupStats, PartitionMetric, ReplicaList, TopicAccess,
+};
+use kafkarium_engine::broker::Broker;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::group;
+use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
+use kafkarium_observer::observation::groups::{group_state, group_stats};
+use kafkarium_observer::observation::{ClockReading, shares};
+use kafkarium_observer::pipelines::{GraphInput, GroupInput, build_pipelines};
+use kafkarium_observer::view::{BrokerState, ClockMode, PartitionName, Pipelines, SharePartitionView};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::sync::Arc;
+
+/// The metadata of the broker that has applied most of it; while none runs, what was known before.
+pub fn newest_image(world: &World) -> Option<&Arc<MetadataImage>> {
+    world.newest_image()
+}
+
+/// Whether a broker runs and serves clients.
+fn is_serving(world: &World, id: BrokerId) -> bool {
+    let runs = |node: &&SimNode| node.power == PowerState::On;
+    world.nodes.get(&id).filter(runs).and_then(|node| node.broker.as_ref()).is_some_and(Broker::serves_clients)
+}
+
+/// A partition's leader, if it serves clients.
+pub(super) fn leader_of(world: &World, state: &PartitionState) -> Option<BrokerId> {
+    state.reachable_leader(|broker| is_serving(world, broker))
+}
+
+/// The state of a broker's process. Only an observer knows how a process has ended.
+pub(super) fn broker_state(world: &World, id: BrokerId) -> Option<BrokerState> {
+    let node = world.nodes.get(&id)?;
+    let is_fenced = || newest_image(world).and_then(|image| image.brokers.get(&id)).is_none_or(|known| known.fenced);
+    Some(match node.power {
+        PowerState::Off => BrokerState::Killed,
+        PowerState::Suspended => BrokerState::Suspended,
+        PowerState::On if !is_serving(world, id) => BrokerState::Starting,
+        PowerState::On if is_fenced() => BrokerState::Fenced,
+        PowerState::On => BrokerState::Running,
+    })
+}
+
+pub(super) fn partition_id(world: &World, partition: &PartitionArg) -> Option<PartitionId> {
+    let image = newest_image(world)?;
+    let id = PartitionId::new(*image.topic_ids.get(&partition.topic)?, partition.partition);
+    image.partition(id).map(|_| id)
+}
+
+/// The coordinator of a group: the leader of its partition.
+pub(super) fn coordinator_of(world: &World, group: &str) -> Option<BrokerId> {
+    let image = newest_image(world)?;
+    leader_of(world, image.partition(group::partition_of(image, group)?)?)
+}
+
+/// Whether `__consumer_offsets` exists.
+pub(super) fn has_groups(world: &World) -> bool {
+    newest_image(world).is_some_and(|image| group::partition_of(image, "").is_some())
+}
+
+/// What clients do with topics.
+pub(super) fn pipelines(world: &World) -> Pipelines {
+    let Some(image) = newest_image(world) else { return Pipelines::default() };
+    let mut groups = Vec::new();
+    for (id, broker) in world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?))) {
+        let snapshots = broker.groups().snapshot(image, &broker.config().cluster);
+        let led = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
+        groups.extend(led.map(|group| {
+            GroupInput::from_snapshot(group, |topic, partition| {
+                world.partition_metric(
+                    PartitionMetric::HighWatermark,
+                    &PartitionArg { topic: topic.to_owned(), partition },
+                    None,
+                )
+            })
+        }));
+    }
+    groups.sort_by(|one, other| one.name.cmp(&other.name));
+    let moment =
+        ClockReading { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ClockMode::default() };
+    build_pipelines(&GraphInput { moment, flows: &world.flows(), image, groups: &groups, topic: &|_| None, samples: 0 })
+}
+
+/// The partitions that a share group reads, as their leaders report them.
+fn share_partitions(world: &World, group: &str) -> Vec<SharePartitionView> {
+    let Some(image) = newest_image(world) else { return Vec::new() };
+    let brokers = world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
+    let snapshots =
+        brokers.flat_map(|(id, broker)| broker.share_partitions(group).into_iter().map(move |one| (id, one)));
+    let shared = |(id, one): (BrokerId, SharePartitionSnapshot)| {
+        let leader = leader_of(world, image.partition(one.partition)?);
+        let topic = image.topics.get(&one.partition.topic).filter(|_| leader == Some(id))?;
+        let partition = PartitionArg { topic: topic.name.clone(), partition: one.partition.partition };
+        let name = PartitionName::new(&partition.topic, partition.partition);
+        Some(shares::to_share_partition(
+            &one,
+            name,
+            world.partition_metric(PartitionMetric::HighWatermark, &partition, None),
+        ))
+    };
+    snapshots.filter_map(shared).collect()
+}
+
+impl ClusterQuery for World {
+    fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
+        Some(leader_of(self, newest_image(self)?.partition(partition_id(self, partition)?)?))
+    }
+
+    fn controller(&self) -> Option<Option<BrokerId>> {
+        let active = self.nodes.iter().filter(|(_, node)| node.power == PowerState::On).filter_map(|(id, node)| {
+            let broker = node.broker.as_ref().filter(|broker| broker.is_active_controller())?;
+            Some((broker.image().end_offset, *id))
+        });
+        Some(active.max().map(|(_, id)| id))
+    }
+
+    fn replica_list(&self, list: ReplicaList, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
+        let state = newest_image(self)?.partition(partition_id(self, partition)?)?;
+        Some(match list {
+            ReplicaList::Isr => state.isr.clone(),
+            ReplicaList::Replicas => state.replicas.clone(),
+        })
+    }
+
+    fn partition_metric(
+        &self,
+        measure: PartitionMetric,
+        partition: &PartitionArg,
+        on: Option<BrokerId>,
+    ) -> Option<i64> {
+        let id = partition_id(self, partition)?;
+        let state = newest_image(self)?.partition(id)?;
+        if (measure, on) == (PartitionMetric::LeaderEpoch, None) {
+            return Some(i64::from(state.leader_epoch));
+        }
+        let node = self.nodes.get(&on.or(state.leader)?)?;
+        let replica = || {
+            let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
+            node.broker.as_ref()?.replicas().snapshot(&scope).into_iter().next()
+        };
+        match measure {
+            PartitionMetric::LeaderEpoch => replica().map(|replica| i64::from(replica.leader_epoch)),
+            PartitionMetric::HighWatermark => replica().map(|replica| replica.high_watermark),
+            // A replica that was never written to has no log yet.
+            _ if !state.replicas.contains(&node.config.broker) => None,
+            PartitionMetric::LogEndOffset => Some(node.disk.log_of(id).map_or(0, |log| log.end_offset)),
+            PartitionMetric::LogStartOffset => Some(node.disk.log_of(id).map_or(0, |log| log.start_offset)),
+        }
+    }
+
+    fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
+        let states = || newest_image(self).into_iter().flat_map(|image| image.partitions());
+        let number = match count {
+            // A live cluster's `start` ends when the broker serves; here time is paused meanwhile, so one that starts counts.
+            ClusterMetric::Alive => {
+                let is_alive = |state| matches!(state, Some(BrokerState::Running | BrokerState::Starting));
+                self.nodes.keys().filter(|id| is_alive(broker_state(self, **id))).count()
+            }
+            ClusterMetric::QuorumEpoch => {
+                let epochs = self.nodes.values().filter_map(|node| Some(node.broker.as_ref()?.quorum().epoch()));
+                return u64::try_from(epochs.max()?).ok();
+            }
+            ClusterMetric::UnderReplicated => states().filter(|(_, _, state)| state.is_under_replicated()).count(),
+            ClusterMetric::Leaderless => states().filter(|(_, _, state)| leader_of(self, state).is_none()).count(),
+            ClusterMetric::Faults => observer_feed::find_faults(self).len(),
+            ClusterMetric::Acked => return Some(self.ledger_report()?.counts.acked),
+            ClusterMetric::Readable => return Some(self.ledger_report()?.counts.readable),
+            ClusterMetric::Lost => return Some(self.ledger_report()?.counts.lost),
+            ClusterMetric::Duplicated => return Some(self.ledger_report()?.counts.duplicated),
+            ClusterMetric::Reordered => return Some(self.ledger_report()?.counts.reordered),
+        };
+        u64::try_from(number).ok()
+    }
+
+    fn applications(&self, does: TopicAccess, topic: &str) -> Option<Vec<String>> {
+        newest_image(self)?.topic_by_name(topic)?;
+        Some(pipelines(self).applications_of(does, topic))
+    }
+
+    fn group(&self, name: &str) -> Option<GroupStats> {
+        let broker = self.nodes.get(&coordinator_of(self, name)?)?.broker.as_ref()?;
+        let snapshot = broker.group_snapshot(name)?;
+        let end = |topic: &str, partition| {
+            let partition = PartitionArg { topic: topic.to_owned(), partition };
+            self.leader(&partition)??;
+            self.partition_metric(PartitionMetric::HighWatermark, &partition, None)
+        };
+        Some(
+            group_stats(&snapshot, group_state(&snapshot), end)?
+                .with_share_stats(shares::sum_share_stats(&share_partitions(self, name))),
+        )
+    }
+}

@@ -1,0 +1,538 @@
+//! The run of a seed. The cluster forms, a load starts, and faults are injected (safety). Then every fault is removed, and the cluster has to recover
+//! within bounded virtual time (liveness). A run is a value: it can advance by one event, and be cloned at any time.
+
+pub mod clients;
+pub mod execute;
+mod log_dir_moves;
+pub mod mutants;
+pub mod observer_feed;
+pub mod plan_file;
+pub mod probe;
+pub mod shrink;
+pub mod timeline;
+
+use crate::racks::Racks;
+use crate::sim::check::{InvariantCheckers, Violation, liveness, no_hanging_transaction, share_groups};
+use crate::sim::faults;
+use crate::sim::faults::disks;
+use crate::sim::faults::disks::DiskSwarm;
+use crate::sim::faults::links;
+use crate::sim::faults::links::LinkSwarm;
+use crate::sim::faults::nemesis::Nemesis;
+use crate::sim::faults::repeated::{self, RepeatedFaults};
+use crate::sim::faults::{FaultPlan, Swarm, corruption, network_partitions};
+use crate::sim::run::log_dir_moves::LogDirMoves;
+use crate::sim::run::probe::FetchProbe;
+use crate::sim::world::{SimNode, StepOutcome, World};
+use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_engine::mutant::Mutant;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::ledger;
+use kafkarium_protocol::ids::BrokerId;
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::ops::RangeInclusive;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+/// How long the faults last, in virtual milliseconds.
+const SAFETY_MS: u64 = 20_000;
+/// How long a healed cluster may take to recover, in virtual milliseconds.
+const LIVENESS_MS: u64 = 30_000;
+/// The most that a clock runs too fast or too slow, in parts of a million.
+const DRIFT_MAX: u64 = 30_000;
+/// How often its recovery is checked, in virtual milliseconds.
+const CHECK_INTERVAL_MS: u64 = 100;
+/// The size of a small fetch response to a follower, in bytes: one batch.
+const SMALL_FETCH_BYTES: u32 = 200;
+/// A broker writes a snapshot after so many bytes of the metadata log, in seeds with frequent snapshots.
+const SNAPSHOT_BYTES_MIN: u64 = 500;
+const SNAPSHOT_BYTES_MAX: u64 = 20_000;
+/// How many partitions a step handles at most, in seeds with small steps.
+const STEP_PARTITIONS_MIN: u64 = 2;
+const STEP_PARTITIONS_MAX: u64 = 8;
+/// The name of the random generator for racks. With this name, seeds that were recorded before racks existed get none, and stay unchanged.
+const RACKS_RNG_NAME: &str = "racks 27696";
+/// How many brokers a simulated cluster has: its topics have three replicas.
+pub const BROKERS: RangeInclusive<u64> = 3..=9;
+/// How long the faults of a seed may last, in virtual seconds.
+pub const SECONDS: RangeInclusive<u64> = 1..=86_400;
+/// The rule for a failed assertion of the engine.
+pub const ASSERTION_RULE: &str = "an assertion of the engine";
+
+/// The options of a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SimOptions {
+    /// The source of all random choices.
+    pub seed: u64,
+    /// How many brokers; drawn from the seed if not given.
+    pub brokers: Option<i32>,
+    /// Whether every event is printed, one line each.
+    pub log: bool,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+    /// Whether clients' messages are encoded and decoded.
+    pub has_codec: bool,
+    /// How long the faults last, in virtual seconds; `SAFETY_MS` if not given.
+    pub seconds: Option<u64>,
+    /// Whether clients transfer amounts in transactions; drawn from the seed if not.
+    pub has_transfers: bool,
+    /// Whether clients read as a share group; drawn from the seed if not.
+    pub has_shares: bool,
+    /// Whether brokers have several log directories; drawn from the seed if not.
+    pub has_log_dirs: bool,
+    /// Whether every planned fault is injected, also if it exceeds Kafka's contract: records can be lost then.
+    pub may_lose_records: bool,
+}
+
+impl SimOptions {
+    /// A seed with the default options.
+    pub fn for_seed(seed: u64) -> SimOptions {
+        SimOptions {
+            seed,
+            brokers: None,
+            log: false,
+            mutant: None,
+            has_codec: false,
+            seconds: None,
+            has_transfers: false,
+            has_shares: false,
+            has_log_dirs: false,
+            may_lose_records: false,
+        }
+    }
+
+    /// How long the faults last, in virtual milliseconds.
+    fn safety_ms(&self) -> u64 {
+        self.seconds.map_or(SAFETY_MS, |seconds| seconds * 1_000)
+    }
+
+    /// The longest virtual time that a run can take, in milliseconds.
+    pub fn end_ms(&self) -> u64 {
+        self.safety_ms() + 2 * LIVENESS_MS + 2 * CHECK_INTERVAL_MS
+    }
+}
+
+/// A panic of the engine as a broken rule.
+pub(in crate::sim) fn panic_violation(panic: &(dyn Any + Send)) -> Violation {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it says no more");
+    Violation { rule: ASSERTION_RULE, what: text.to_owned() }
+}
+
+/// How a run ended.
+#[derive(Debug, Clone)]
+pub struct RunReport {
+    pub seed: u64,
+    /// The hash of its trace.
+    pub hash: u64,
+    /// How many lines the trace had.
+    pub trace_lines: u64,
+    /// How much virtual time passed, in milliseconds.
+    pub virtual_ms: u64,
+    /// How many batches were acknowledged.
+    pub acked: usize,
+    /// How often each event and fault occurred.
+    pub counts: BTreeMap<&'static str, u64>,
+    /// What became of the clients' records; `None` if no client wrote any.
+    pub ledger: Option<ledger::LedgerReport>,
+    /// All faults, with those of the nemesis: this plan repeats the run exactly.
+    pub plan: FaultPlan,
+    /// What went wrong, if anything.
+    pub failure: Option<RunFailure>,
+}
+
+/// A rule was broken.
+#[derive(Debug, Clone)]
+pub struct RunFailure {
+    /// Which, and how.
+    pub violation: Violation,
+    /// The last events before it.
+    pub last_lines: Vec<String>,
+}
+
+impl fmt::Display for RunFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for line in &self.last_lines {
+            writeln!(f, "  {line}")?;
+        }
+        write!(f, "{}", self.violation)
+    }
+}
+
+/// What a run does now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RunPhase {
+    /// Faults come and go.
+    Safety,
+    /// Everything is healed but one broker, which stays down: the others have to recover before the deadline.
+    OneBrokerDown {
+        down: BrokerId,
+        /// Until when.
+        deadline: Instant,
+        next_check: Instant,
+    },
+    /// Everything is healed; the cluster has to recover before the deadline.
+    Liveness {
+        /// Until when.
+        deadline: Instant,
+        next_check: Instant,
+    },
+    /// The cluster recovered, and every rule held.
+    Done,
+    /// A cluster without a plan and without an end: a user watches it and gives commands.
+    Interactive,
+}
+
+/// One simulation: its cluster, fault plan, nemesis and invariant checkers.
+#[derive(Debug, Clone)]
+pub struct SimRun {
+    pub world: World,
+    /// The rules with their state.
+    pub checkers: InvariantCheckers,
+    /// The planned faults, and those of the nemesis so far.
+    pub plan: FaultPlan,
+    nemesis: Option<Nemesis>,
+    fetch_probe: Option<FetchProbe>,
+    phase: RunPhase,
+    end_of_faults: Instant,
+    /// A rule that was broken outside a step; the next step returns it.
+    pending_violation: Option<Violation>,
+}
+
+/// Runs a seed to its end.
+pub fn run(options: SimOptions) -> RunReport {
+    SimRun::new(options, None).finish()
+}
+
+/// Draws how much a cluster handles or sends at once.
+fn draw_sizes(world: &mut World, choices: &mut Prng, seed: u64) {
+    if choices.chance(1, 3) {
+        // A follower that lags gets its records in many small responses.
+        world.configure(|cluster| cluster.replica_fetch_max_bytes = SMALL_FETCH_BYTES);
+    }
+    // Forked from the seed, not from `choices`, so that the seed's other choices stay the same.
+    let mut snapshots = Prng::new(seed).fork("snapshots");
+    if snapshots.chance(1, 3) {
+        let bytes = snapshots.range(SNAPSHOT_BYTES_MIN, SNAPSHOT_BYTES_MAX);
+        world.configure(|cluster| cluster.metadata_snapshot_bytes = bytes);
+    }
+    let mut portions = Prng::new(seed).fork("portions");
+    if portions.chance(1, 2) {
+        let portion =
+            usize::try_from(portions.range(STEP_PARTITIONS_MIN, STEP_PARTITIONS_MAX)).expect("a small number");
+        world.configure(|cluster| cluster.partitions_per_step = portion);
+    }
+}
+
+/// Adds the clients that only some seeds have. Each kind has random numbers of its own, so that a new kind changes no other.
+fn add_optional_clients(world: &mut World, options: SimOptions, until: Instant) {
+    let fork = |name| Prng::new(options.seed).fork(name);
+    clients::add_transfer_clients(world, fork("transfers"), until, options.has_transfers);
+    clients::add_group_clients(world, fork("groups"), until);
+    clients::add_compaction_clients(world, fork("compaction"), until);
+    clients::plan_client_pauses(world, fork("pauses"), until);
+}
+
+impl SimRun {
+    /// The same run without a nemesis, healing or an end. Faults that are already scheduled still happen.
+    #[must_use]
+    pub fn without_plan(mut self) -> SimRun {
+        (self.phase, self.nemesis) = (RunPhase::Interactive, None);
+        self
+    }
+
+    /// A run at its beginning, with its seed's plan and a nemesis, or with another plan and no other faults.
+    pub fn new(options: SimOptions, plan: Option<FaultPlan>) -> SimRun {
+        let mut choices = Prng::new(options.seed).fork("choices");
+        // Drawn even if it is given, so that the seed's other choices stay the same, and a written plan repeats its seed's run.
+        let drawn = *choices.pick(&[3, 3, 3, 4, 5]).expect("a choice");
+        let brokers = options.brokers.unwrap_or(drawn);
+        let mut world = new_world(options, brokers);
+        draw_sizes(&mut world, &mut choices, options.seed);
+        clients::configure(&mut world, Prng::new(options.seed).fork("coordinators"));
+        add_clock_drift(&mut world, Prng::new(options.seed).fork("drift"));
+        let mut racks = Prng::new(options.seed).fork(RACKS_RNG_NAME);
+        let has_racks = racks.chance(1, 6);
+        if has_racks {
+            world.set_racks(&clients::RACKS.parse().expect("racks"));
+        }
+        let moves = LogDirMoves::random(&mut world, options);
+        let mut run = SimRun::start(world);
+        run.end_of_faults = run.world.now.plus_millis(options.safety_ms());
+        run.phase = RunPhase::Safety;
+        clients::add_base_clients(&mut run.world, &mut choices, run.end_of_faults);
+        add_optional_clients(&mut run.world, options, run.end_of_faults);
+        let mut again = Prng::new(options.seed).fork("relapses");
+        let repeated = RepeatedFaults::random(&mut again);
+        if repeated.retry_storms {
+            clients::add_retry_storm_clients(&mut run.world, again.fork("crowd"), run.end_of_faults);
+        }
+        moves.into_iter().for_each(|moves| moves.schedule(&mut run.world, run.end_of_faults));
+        if has_racks {
+            clients::add_rack_consumers(&mut run.world, racks, run.end_of_faults);
+        }
+        let operations = Prng::new(options.seed).fork("operations");
+        clients::add_operator(&mut run.world, operations, run.end_of_faults);
+        let breaks_shares =
+            |mutant: Mutant| mutant.info().checkers.iter().any(|rule| share_groups::RULES.contains(rule));
+        let has_shares = options.has_shares || options.mutant.is_some_and(breaks_shares);
+        clients::add_share_clients(
+            &mut run.world,
+            Prng::new(options.seed).fork("shares"),
+            run.end_of_faults,
+            has_shares,
+        );
+        let mut disks = Prng::new(options.seed).fork("disks");
+        let mut links = Prng::new(options.seed).fork("links");
+        let swarm = Swarm {
+            disks: DiskSwarm::random(&mut disks),
+            links: LinkSwarm::random(&mut links),
+            ..Swarm::random(&mut choices)
+        };
+        run.world.nodes.values_mut().for_each(|node| node.disk.has_torn_writes = swarm.disks.torn_writes);
+        let first_fault = run.world.now.plus_millis(choices.range(0, 2_000));
+        let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
+        let rng = run.world.rng().fork("plan");
+        run.fetch_probe = Some(FetchProbe::new(choices.fork("reader"), choices.range(10, 100)));
+        if plan.is_none() {
+            let forgetting = Prng::new(options.seed).fork("forgetting");
+            run.nemesis = Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
+        }
+        run.plan = plan.unwrap_or_else(|| {
+            let mut plan = FaultPlan::random(rng, &ids, swarm, first_fault, run.end_of_faults);
+            disks::plan_faults(&mut plan, disks, &ids, swarm.disks, first_fault, run.end_of_faults);
+            links::plan_faults(&mut plan, links, &ids, swarm.links, first_fault, run.end_of_faults);
+            let shapes = Prng::new(options.seed).fork("shapes");
+            network_partitions::plan_faults(&mut plan, shapes, &ids, first_fault, run.end_of_faults);
+            repeated::plan_faults(&mut plan, again, &ids, repeated, first_fault, run.end_of_faults);
+            corruption::plan_faults(
+                &mut plan,
+                Prng::new(options.seed).fork("damages"),
+                &ids,
+                first_fault,
+                run.end_of_faults,
+            );
+            plan.plan_wipes(Prng::new(options.seed).fork("wipes"), &ids, first_fault, run.end_of_faults);
+            plan
+        });
+        run.plan.schedule(&mut run.world);
+        run
+    }
+
+    /// A cluster of so many brokers for commands, without load, faults or end.
+    pub fn interactive(seed: u64, brokers: i32) -> SimRun {
+        SimRun::interactive_with(seed, brokers, |_| ())
+    }
+
+    /// The same with brokers in racks, each with so many log directories.
+    pub fn interactive_in_racks(seed: u64, brokers: i32, racks: &Racks, log_dirs: u8) -> SimRun {
+        let mut world = new_world(SimOptions::for_seed(seed), brokers);
+        world.set_log_dirs(log_dirs);
+        world.set_racks(racks);
+        SimRun::start_interactive(world)
+    }
+
+    /// The same with brokers that have other settings.
+    pub fn interactive_with(seed: u64, brokers: i32, configure: impl Fn(&mut ClusterConfig)) -> SimRun {
+        let mut world = new_world(SimOptions::for_seed(seed), brokers);
+        world.configure(configure);
+        SimRun::start_interactive(world)
+    }
+
+    fn start_interactive(world: World) -> SimRun {
+        let mut run = SimRun::start(world);
+        run.checkers.is_interactive = true;
+        run
+    }
+
+    fn start(world: World) -> SimRun {
+        let (checkers, plan) = (InvariantCheckers::default(), FaultPlan::default());
+        let end_of_faults = Instant::ZERO;
+        let (nemesis, fetch_probe, phase, pending_violation) = (None, None, RunPhase::Interactive, None);
+        let mut run = SimRun { world, checkers, plan, nemesis, fetch_probe, phase, end_of_faults, pending_violation };
+        run.start_all_but(None);
+        run
+    }
+
+    pub fn phase(&self) -> RunPhase {
+        self.phase
+    }
+
+    /// Processes the next event, and checks every rule; `None` at the run's end.
+    ///
+    /// # Errors
+    /// The rule that is broken. The run can still continue.
+    pub fn step(&mut self) -> Result<Option<StepOutcome>, Violation> {
+        if let Some(violation) = self.pending_violation.take() {
+            return Err(violation);
+        }
+        let is_over = |end: Instant| self.world.next_event_at().is_none_or(|at| at > end);
+        match self.phase {
+            RunPhase::Done => Ok(None),
+            RunPhase::Safety if is_over(self.end_of_faults) => {
+                self.world.advance_to(self.end_of_faults);
+                links::heal_all(&mut self.world);
+                self.world.late_ends_one_in = 0;
+                self.world.nodes.values_mut().for_each(SimNode::heal_disk);
+                let down = self.pick_broker_to_keep_down();
+                let deadline = self.world.now.plus_millis(LIVENESS_MS);
+                if let Some(down) = down {
+                    self.start_all_but(Some(down));
+                    return self.check_progress_without(down, deadline);
+                }
+                self.start_all_but(None);
+                self.check_recovery(deadline)
+            }
+            RunPhase::OneBrokerDown { down, deadline, next_check } if is_over(next_check) => {
+                self.world.advance_to(next_check);
+                self.check_progress_without(down, deadline)
+            }
+            RunPhase::Liveness { deadline, next_check } if is_over(next_check) => {
+                self.world.advance_to(next_check);
+                self.check_recovery(deadline)
+            }
+            RunPhase::Safety | RunPhase::OneBrokerDown { .. } | RunPhase::Liveness { .. } | RunPhase::Interactive => {
+                let Some(outcome) = self.world.step() else { return Ok(None) };
+                if let Some(nemesis) = &mut self.nemesis {
+                    nemesis.on_step(&mut self.world, &mut self.plan, &outcome);
+                }
+                self.checkers.check(&self.world, &outcome)?;
+                // After a permitted loss of records it is unknown what a reader has to get.
+                let has_lost = self.checkers.history().was_reset();
+                if let Some(reader) = self.fetch_probe.as_mut().filter(|_| !has_lost) {
+                    reader.poll(&mut self.world, self.checkers.history())?;
+                }
+                Ok(Some(outcome))
+            }
+        }
+    }
+
+    /// Runs to the end, or to the first rule that is broken. An assertion of the engine that fails is a broken rule like any other.
+    pub fn finish(mut self) -> RunReport {
+        let ended = catch_unwind(AssertUnwindSafe(|| self.run_to_end()));
+        let broken = ended.unwrap_or_else(|panic| Some(panic_violation(&*panic)));
+        let world = self.world;
+        let failure = broken.map(|violation| RunFailure {
+            violation,
+            last_lines: world.trace.last_lines().map(str::to_owned).collect(),
+        });
+        RunReport {
+            seed: world.seed(),
+            hash: world.trace.hash(),
+            trace_lines: world.trace.count(),
+            virtual_ms: world.now.as_millis(),
+            acked: world.clients.values().filter_map(|client| Some(client.as_producer()?.acked.len())).sum(),
+            ledger: world.ledger_report(),
+            counts: world.counts,
+            plan: self.plan,
+            failure,
+        }
+    }
+
+    fn run_to_end(&mut self) -> Option<Violation> {
+        loop {
+            match self.step() {
+                _ if self.world.trace.is_pipe_closed => return None,
+                Ok(Some(_)) => {}
+                Ok(None) => return None,
+                Err(violation) => return Some(violation),
+            }
+        }
+    }
+
+    /// Checks the rules after an event outside a step.
+    pub fn check(&mut self, outcome: &StepOutcome) {
+        if let Err(violation) = self.checkers.check(&self.world, outcome) {
+            self.pending_violation.get_or_insert(violation);
+        }
+    }
+
+    /// In half of all seeds one broker stays down when all else is healed: one whose records others have too.
+    fn pick_broker_to_keep_down(&mut self) -> Option<BrokerId> {
+        let mut rng = Prng::new(self.world.seed()).fork("core");
+        let ids: Vec<BrokerId> = self.world.nodes.keys().copied().collect();
+        let down = *rng.pick(&ids)?;
+        if !rng.chance(1, 2) || !faults::can_recover_without(&mut self.world, down) {
+            return None;
+        }
+        self.world.kill(down);
+        *self.world.counts.entry("cores without one").or_default() += 1;
+        Some(down)
+    }
+
+    fn check_progress_without(&mut self, down: BrokerId, deadline: Instant) -> Result<Option<StepOutcome>, Violation> {
+        match liveness::pending_with_broker_down(&self.world, down) {
+            None => {
+                self.start_all_but(None);
+                return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
+            }
+            Some(what) if self.world.now >= deadline => {
+                self.phase = RunPhase::Done;
+                let what = format!("without broker {down}, {what}");
+                return Err(Violation { rule: liveness::RULE, what });
+            }
+            Some(_) => {
+                self.start_all_but(Some(down));
+                let next_check = self.world.now.plus_millis(CHECK_INTERVAL_MS);
+                self.phase = RunPhase::OneBrokerDown { down, deadline, next_check };
+            }
+        }
+        Ok(Some(StepOutcome::default()))
+    }
+
+    fn check_recovery(&mut self, deadline: Instant) -> Result<Option<StepOutcome>, Violation> {
+        match liveness::pending_recovery(&mut self.world) {
+            None => {
+                self.phase = RunPhase::Done;
+                self.checkers.check_final(&self.world)?;
+            }
+            Some(what) if self.world.now >= deadline => {
+                self.phase = RunPhase::Done;
+                return Err(match no_hanging_transaction::find_hanging(&self.world) {
+                    Some(what) => Violation { rule: no_hanging_transaction::RULE, what },
+                    None => Violation { rule: liveness::RULE, what },
+                });
+            }
+            Some(_) => {
+                // A broker that was asked to stop may have stopped only now.
+                self.start_all_but(None);
+                let next_check = self.world.now.plus_millis(CHECK_INTERVAL_MS);
+                self.phase = RunPhase::Liveness { deadline, next_check };
+            }
+        }
+        Ok(Some(StepOutcome::default()))
+    }
+
+    fn start_all_but(&mut self, down: Option<BrokerId>) {
+        let ids: Vec<BrokerId> = self.world.nodes.keys().copied().collect();
+        for id in ids.into_iter().filter(|id| Some(*id) != down) {
+            self.world.resume(id);
+            let outcome = self.world.start(id);
+            self.check(&outcome);
+        }
+    }
+}
+
+/// In a third of all seeds every clock has its own speed.
+fn add_clock_drift(world: &mut World, mut rng: Prng) {
+    if !rng.chance(1, 3) {
+        return;
+    }
+    let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
+    for id in ids {
+        let faster = rng.range(0, 2 * DRIFT_MAX).cast_signed() - DRIFT_MAX.cast_signed();
+        world.set_drift(id, faster);
+    }
+}
+
+/// The cluster of a run, before any broker has started.
+fn new_world(options: SimOptions, brokers: i32) -> World {
+    let mut world = World::new(options.seed, brokers, Timing::Lab);
+    world.trace.is_printed = options.log;
+    world.has_codec = options.has_codec;
+    world.may_lose_records = options.may_lose_records;
+    world.plant_mutant(options.mutant);
+    world
+}

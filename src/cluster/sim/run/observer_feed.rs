@@ -1,0 +1,338 @@
+//! The observer of a simulated cluster.
+//!
+//! Invariants: its input depends only on the run, never on the viewer or the speed, so the same run gives the same
+//! views. A clone is the view at a checkpoint. The observer gets each event once, and a report of all brokers each
+//! [`SNAPSHOT_INTERVAL_MS`] of virtual time.
+//!
+//! Not here: advancing time (`interactive`), and the resulting view (`observation`).
+
+use crate::sim::check::Violation;
+use crate::sim::world::disk::DiskFailure;
+use crate::sim::world::{PowerState, SimNode, World, wall_time};
+use kafkarium_engine::observe::{self, Event};
+use kafkarium_engine::replica::moves::current_logs;
+use kafkarium_engine::time::{Instant, format_duration};
+use kafkarium_observer::messages::MessageRing;
+use kafkarium_observer::observation::active_faults::{self, FaultDescription};
+use kafkarium_observer::observation::{ClockReading, DisplayedFault, HostNote, Observer, ObserverConfig};
+use kafkarium_observer::view::{BrokerState, Capabilities, ClockMode, EventKind, FaultKind};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::EventId;
+use std::collections::BTreeMap;
+
+/// How often the brokers report their state, in virtual milliseconds.
+const SNAPSHOT_INTERVAL_MS: u64 = 100;
+
+/// The last known state of a broker's process.
+#[derive(Debug, Clone)]
+struct ObservedProcess {
+    incarnation: u32,
+    power: PowerState,
+    power_losses: u32,
+    /// It is in controlled shutdown.
+    is_stopping: bool,
+}
+
+/// When an active fault began, and the event that reports it.
+#[derive(Debug, Clone)]
+struct ActiveFault {
+    since: Instant,
+    event: Option<EventId>,
+}
+
+/// Feeds an observer with the events, snapshots and faults of a simulated cluster.
+#[derive(Debug, Clone)]
+pub struct SimObserver {
+    /// The resulting view.
+    pub observer: Observer,
+    processes: BTreeMap<BrokerId, ObservedProcess>,
+    active_faults: BTreeMap<String, ActiveFault>,
+    next_snapshot: Instant,
+}
+
+impl SimObserver {
+    /// Starts to observe a cluster, which then records its events.
+    pub fn new(world: &mut World) -> SimObserver {
+        world.observed_events = Some(Vec::new());
+        world.wire = Some(MessageRing::default());
+        let cluster = world.nodes.values().next().expect("a cluster has brokers").config.cluster.clone();
+        let setup = ObserverConfig {
+            name: "simulated".to_owned(),
+            bootstrap_servers: String::new(),
+            can: Capabilities {
+                pause: true,
+                slow: true,
+                step: true,
+                rewind: true,
+                faults: true,
+                demo: true,
+                secure: world.expired_certs.is_some(),
+                ..Capabilities::default()
+            },
+            quit_loses: None,
+            utc_offset_s: 0,
+            cluster,
+            brokers: world.nodes.iter().map(|(id, node)| (*id, node.config.port)).collect(),
+        };
+        let mut watch = SimObserver {
+            observer: Observer::new(setup),
+            processes: BTreeMap::new(),
+            active_faults: BTreeMap::new(),
+            next_snapshot: Instant::ZERO,
+        };
+        watch.update(world);
+        watch
+    }
+
+    /// Processes new events.
+    pub fn update(&mut self, world: &mut World) {
+        let events = world.observed_events.as_mut().map(std::mem::take).unwrap_or_default();
+        let is_due = world.now >= self.next_snapshot;
+        if events.is_empty() && !is_due && !self.has_process_changed(world) {
+            return;
+        }
+        self.update_moment(world);
+        self.report_processes(world, &events);
+        for event in &events {
+            self.observer.apply_event(event);
+        }
+        if is_due {
+            self.next_snapshot = world.now.plus_millis(SNAPSHOT_INTERVAL_MS);
+            self.take_snapshots(world);
+        }
+    }
+
+    /// Updates everything to this moment, for a view.
+    pub fn refresh(&mut self, world: &World, clock: ClockMode) {
+        let moment = self.moment(world);
+        self.observer.set_time(ClockReading { clock, ..moment });
+        self.take_snapshots(world);
+    }
+
+    /// A rule is broken.
+    pub fn on_violation(&mut self, violation: &Violation) {
+        self.observer.set_notice(Some(format!("{} is broken", violation.rule)));
+        self.observer.record_rule_result(Err(violation.clone()));
+    }
+
+    fn moment(&self, world: &World) -> ClockReading {
+        ClockReading {
+            at_ms: world.now.as_millis(),
+            wall_ms: wall_time(world.now).0,
+            clock: self.observer.moment().clock,
+        }
+    }
+
+    fn update_moment(&mut self, world: &World) {
+        self.observer.set_time(self.moment(world));
+    }
+
+    fn has_process_changed(&self, world: &World) -> bool {
+        self.processes.len() != world.nodes.len()
+            || world.nodes.iter().any(|(id, node)| {
+                self.processes
+                    .get(id)
+                    .is_none_or(|observed| (observed.incarnation, observed.power) != (node.incarnation, node.power))
+            })
+    }
+
+    fn report_processes(&mut self, world: &World, events: &[Event]) {
+        let removed: Vec<BrokerId> =
+            self.processes.keys().filter(|id| !world.nodes.contains_key(id)).copied().collect();
+        for id in removed {
+            self.processes.remove(&id);
+            self.observer.remove_broker(id);
+        }
+        for (id, node) in &world.nodes {
+            if !self.processes.contains_key(id) {
+                self.observer.add_broker(*id, node.config.port);
+                let observed =
+                    ObservedProcess { incarnation: 0, power: PowerState::Off, power_losses: 0, is_stopping: false };
+                self.processes.insert(*id, observed);
+            }
+            let stops = |event: &Event| event.id.broker == *id && event.kind == observe::EventKind::ShutdownBegan;
+            if events.iter().any(stops) {
+                self.processes.get_mut(id).expect("was added").is_stopping = true;
+                self.observer.set_broker_state(*id, BrokerState::Stopping, None);
+            }
+            self.report_process(*id, node);
+        }
+    }
+
+    /// Reports how a broker's process has changed since the last time.
+    fn report_process(&mut self, id: BrokerId, node: &SimNode) {
+        let observed = self.processes.get_mut(&id).expect("every broker was seen");
+        if (observed.incarnation, observed.power) == (node.incarnation, node.power) {
+            return;
+        }
+        let before = std::mem::replace(
+            observed,
+            ObservedProcess {
+                incarnation: node.incarnation,
+                power: node.power,
+                power_losses: node.power_losses,
+                is_stopping: observed.is_stopping
+                    && node.power != PowerState::Off
+                    && node.incarnation == observed.incarnation,
+            },
+        );
+        let has_ended = before.power != PowerState::Off
+            && (node.power == PowerState::Off || node.incarnation != before.incarnation);
+        if has_ended {
+            let how = match () {
+                () if before.is_stopping => BrokerState::Stopped,
+                () if node.power_losses > before.power_losses => BrokerState::PowerLost,
+                () => BrokerState::Killed,
+            };
+            self.observer.set_broker_state(id, how, None);
+            self.observer.apply_stored_logs(id, &current_logs(&node.disk));
+        }
+        if node.incarnation != before.incarnation && node.power != PowerState::Off {
+            self.observer.set_broker_state(id, BrokerState::Starting, None);
+            self.observer.set_broker_state(id, BrokerState::Running, None);
+        }
+        match (before.power, node.power) {
+            (_, PowerState::Suspended) => _ = self.observer.set_broker_state(id, BrokerState::Suspended, None),
+            (PowerState::Suspended, PowerState::On) => {
+                _ = self.observer.set_broker_state(id, BrokerState::Running, None)
+            }
+            _ => {}
+        }
+    }
+
+    /// Updates the brokers' reports, the faults and the ledger.
+    fn take_snapshots(&mut self, world: &World) {
+        for (id, node) in &world.nodes {
+            match &node.broker {
+                Some(broker) if node.power == PowerState::On => {
+                    let scope = self.observer.next_scope(*id);
+                    self.observer.apply_snapshot(&broker.snapshot(&scope, &node.disk, world.now));
+                }
+                _ => self.observer.read_selected_from_store(*id, &node.disk),
+            }
+        }
+        self.observer.set_client_traffic(world.flows());
+        let faults = self.update_faults(world);
+        self.observer.set_faults(faults);
+        self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
+        self.observer.set_ledger(world.ledger_report());
+        self.observer.take_deleted_topics();
+    }
+
+    /// The active faults, newest first. Reports new ones, and those that have ended.
+    fn update_faults(&mut self, world: &World) -> Vec<DisplayedFault> {
+        let found = find_faults(world);
+        let over: Vec<String> =
+            self.active_faults.keys().filter(|text| !found.iter().any(|found| found.text == **text)).cloned().collect();
+        for text in over {
+            if let Some(event) = self.active_faults.remove(&text).and_then(|active_faults| active_faults.event) {
+                self.observer.end_event(event);
+            }
+        }
+        for found in &found {
+            if self.active_faults.contains_key(&found.text) {
+                continue;
+            }
+            let event = fault_event_kind(found).map(|kind| {
+                let text = found.text.clone();
+                let brokers = found.brokers();
+                let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
+                self.observer
+                    .record_link_event(&brokers, HostNote { kind, text, broker, cause: None, is_ongoing: true })
+            });
+            self.active_faults.insert(found.text.clone(), ActiveFault { since: world.now, event });
+        }
+        active_faults::to_faults(found, |text| {
+            self.active_faults.get(text).map_or(0, |active_faults| active_faults.since.as_millis())
+        })
+    }
+}
+
+/// The event for the start of a fault; stopped and suspended brokers have their own.
+fn fault_event_kind(found: &FaultDescription) -> Option<EventKind> {
+    match found.kind {
+        FaultKind::Down | FaultKind::Suspended => None,
+        FaultKind::Cut => Some(EventKind::LinkCut),
+        FaultKind::Slow if found.text.starts_with("disk") => Some(EventKind::DiskSlow),
+        FaultKind::Slow => Some(EventKind::LinkSlow),
+        FaultKind::Loss => Some(EventKind::LinkLossy),
+        FaultKind::Disk => Some(EventKind::DiskFault),
+        FaultKind::Clock => Some(EventKind::Clock),
+        FaultKind::Access => Some(EventKind::Access),
+    }
+}
+
+/// The active faults.
+pub(super) fn find_faults(world: &World) -> Vec<FaultDescription> {
+    let mut found = broker_faults(world);
+    found.extend(link_faults(world));
+    found
+}
+
+fn broker_faults(world: &World) -> Vec<FaultDescription> {
+    let mut found = Vec::new();
+    for (id, node) in &world.nodes {
+        match node.power {
+            PowerState::Off => {
+                found.push(FaultDescription::new(
+                    FaultKind::Down,
+                    format!("broker {id} is down"),
+                    &format!("start {id}"),
+                ));
+            }
+            PowerState::Suspended => {
+                let undo = format!("resume {id}");
+                found.push(FaultDescription::new(FaultKind::Suspended, format!("broker {id} suspended"), &undo));
+            }
+            PowerState::On => {}
+        }
+        if world.expired_certs.as_ref().is_some_and(|expired| expired.contains(id)) {
+            let text = format!("certificate of {id} expired");
+            found.push(
+                FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}")).with_chip(*id, "expired"),
+            );
+        }
+        if node.skew_ms != 0 {
+            let by = active_faults::format_signed_ms(node.skew_ms);
+            let undo = format!("clock skew {id} +0s");
+            found.push(
+                FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo).with_chip(*id, &by),
+            );
+        }
+        let undo = format!("disk heal {id}");
+        if let Some(fault) = node.disk.fault() {
+            let how = match fault {
+                DiskFailure::Full => "full",
+                DiskFailure::Failing => "failing",
+            };
+            found
+                .push(FaultDescription::new(FaultKind::Disk, format!("disk of {id} {how}"), &undo).with_chip(*id, how));
+        }
+        if !node.write_delay.is_zero() {
+            let by = active_faults::format_delay(node.write_delay);
+            found.push(FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo).with_chip(*id, &by));
+        }
+    }
+    found
+}
+
+/// Faults of links, by commands or by the plan.
+fn link_faults(world: &World) -> Vec<FaultDescription> {
+    let mut found = active_faults::link_faults(&world.links);
+    for ((from, to), link) in world.network.faulty_links() {
+        let undo = format!("link heal {from} to {to}");
+        found.push(if link.is_cut {
+            let text = format!("link {from} → {to} cut");
+            FaultDescription::new(FaultKind::Cut, text, &undo)
+                .with_links(vec![(from, to)])
+                .with_chip(from, &format!("cut {to}"))
+                .with_chip(to, &format!("cut {from}"))
+        } else {
+            let by = format!("+{}", format_duration(link.delay_us_max / 1_000));
+            FaultDescription::new(FaultKind::Slow, format!("link {from} → {to} {by}"), &undo)
+                .with_links(vec![(from, to)])
+                .with_chip(from, &by)
+        });
+    }
+    found
+}

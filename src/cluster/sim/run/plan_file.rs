@@ -1,0 +1,375 @@
+//! A fault plan as text. First come the lines about the cluster: `seed 7`, `brokers 3`, and if necessary `seconds 60`,
+//! `transfers`, `shares`, `mutant NAME`; `may-lose-records` allows faults that exceed Kafka's contract. Then each line
+//! is a time and a fault in the command language (`damage BROKER KIND PLACE` exists only in plans). `sim --emit-plan`
+//! writes plans; `sim --plan`, `replay --plan` and lessons read them.
+//!
+//! Invariant: a plan that was written and read gives exactly the same run.
+
+use crate::sim::faults::commands::line_of;
+use crate::sim::faults::disks::SimDiskFault;
+use crate::sim::faults::links::LinkFault;
+use crate::sim::faults::{FaultPlan, SimFault, corruption};
+use crate::sim::run::{BROKERS, RunReport, SECONDS, SimOptions, SimRun};
+use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_command::values::duration_argument;
+use kafkarium_command::{
+    BrokerSelector, ClockCommand, Command, DiskCommand, DropCommand, LinkCommand, MessageDirection, parse_line,
+};
+use kafkarium_engine::mutant::Mutant;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use std::fmt::Write;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// How long before a broken rule a demo stops first, in milliseconds.
+const JUST_BEFORE_MS: u64 = 1_000;
+
+/// A plan with the options of its cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlanFile {
+    /// The options of the run, with its number of brokers.
+    pub options: SimOptions,
+    /// The faults.
+    pub plan: FaultPlan,
+}
+
+impl PlanFile {
+    /// The plan of a seed. This runs the seed, because the faults of the nemesis are known only then.
+    pub fn from_seed(options: SimOptions) -> PlanFile {
+        let run = SimRun::new(options, None);
+        let brokers = i32::try_from(run.world.nodes.len()).expect("a few brokers");
+        PlanFile { options: SimOptions { brokers: Some(brokers), ..options }, plan: run.finish().plan }
+    }
+
+    /// The run that it describes, at its beginning.
+    pub fn to_run(&self) -> SimRun {
+        SimRun::new(self.options, Some(self.plan.clone()))
+    }
+
+    /// How many brokers there are.
+    ///
+    /// # Panics
+    /// If it is not given.
+    pub fn brokers(&self) -> i32 {
+        self.options.brokers.expect("a plan says how many brokers there are")
+    }
+
+    /// As text.
+    pub fn to_text(&self) -> String {
+        let SimOptions { seed, seconds, has_transfers, has_shares, has_log_dirs, mutant, may_lose_records, .. } =
+            self.options;
+        let header = [
+            Some(format!("seed {seed}")),
+            Some(format!("brokers {}", self.brokers())),
+            seconds.map(|seconds| format!("seconds {seconds}")),
+            has_transfers.then(|| "transfers".to_owned()),
+            has_shares.then(|| "shares".to_owned()),
+            has_log_dirs.then(|| "jbod".to_owned()),
+            mutant.map(|mutant| format!("mutant {}", mutant.name())),
+            may_lose_records.then(|| "may-lose-records".to_owned()),
+        ];
+        let mut text = "# What goes wrong in a simulated world: `kafkarium sim --plan FILE` runs it.\n".to_owned();
+        for line in header.into_iter().flatten() {
+            writeln!(text, "{line}").expect("a string takes everything");
+        }
+        for (at, fault) in &self.plan.faults {
+            writeln!(text, "{at} {}", line_of(*fault, self.brokers())).expect("a string takes everything");
+        }
+        text
+    }
+
+    /// From text.
+    ///
+    /// # Errors
+    /// The line that cannot be read, and why.
+    pub fn parse(text: &str) -> Result<PlanFile, String> {
+        let (mut options, mut plan, mut has_seed) = (SimOptions::for_seed(0), FaultPlan::default(), false);
+        let mut commands = Vec::new();
+        for (number, line) in (1..).zip(text.lines()) {
+            let line = line.trim();
+            if line.is_empty() || line.starts_with('#') {
+                continue;
+            }
+            let (first, rest) = line.split_once(' ').unwrap_or((line, ""));
+            has_seed |= first == "seed";
+            let read = if first.starts_with(|first: char| first.is_ascii_digit()) {
+                parse_fault_line(first, rest).map(|(at, line, fault)| {
+                    plan.faults.push((at, fault));
+                    commands.push((number, line));
+                })
+            } else {
+                parse_option(&mut options, first, rest)
+            };
+            read.map_err(|reason| format!("line {number}: {reason}"))?;
+        }
+        let brokers = options.brokers.ok_or("how many brokers is missing: `brokers 3`")?;
+        let known = |id: &BrokerId| *id == CLIENTS || (1..=brokers).contains(&id.0);
+        if let Some(id) = plan.faults.iter().flat_map(|(_, fault)| fault_brokers(*fault)).find(|id| !known(id)) {
+            return Err(format!("there is no broker {id}"));
+        }
+        for ((number, line), (_, fault)) in commands.into_iter().zip(&plan.faults) {
+            let nearest = line_of(*fault, brokers);
+            if line != nearest {
+                return Err(format!("line {number}: `{line}` cannot be planned; `{nearest}` can"));
+            }
+        }
+        if has_seed { Ok(PlanFile { options, plan }) } else { Err("the seed is missing: `seed 7`".to_owned()) }
+    }
+
+    /// The plan as a lesson, which repeats the run with its clients and faults, and checks every rule.
+    pub fn to_lesson(&self, report: &RunReport) -> String {
+        let seed = self.options.seed;
+        let rule = report.failure.as_ref().map(|failure| failure.violation.rule);
+        let (title, teaches, description) = match rule {
+            Some(rule) => (
+                format!("Seed {seed} breaks {rule}"),
+                rule.to_owned(),
+                format!("What the simulator found with seed {seed}: with these clients and faults {rule} is broken."),
+            ),
+            None => (
+                format!("Seed {seed}"),
+                "what goes wrong with a seed, and that every rule holds".to_owned(),
+                format!("The simulator's run of seed {seed}, with its clients and its faults."),
+            ),
+        };
+        let plan = self.to_text();
+        let mut text = format!("---\ntitle: {title}\nteaches: {teaches}\n---\n{description}\n\n```plan\n{plan}```\n");
+        let mut first = "focus cluster\n";
+        let mut add_step = |description: &str, milliseconds: u64| {
+            let (first, time) = (std::mem::take(&mut first), duration_argument(Duration::from_millis(milliseconds)));
+            write!(text, "\n{description}\n\n```kafkarium\n{first}run {time}\n```\n")
+                .expect("a string takes everything");
+        };
+        if let Some(rule) = rule {
+            let before_ms = report.virtual_ms.saturating_sub(JUST_BEFORE_MS).max(1);
+            add_step("Up to here every rule holds:", before_ms);
+            add_step(&format!("Now {rule} is broken, unless that has been mended:"), 2 * JUST_BEFORE_MS);
+        }
+        add_step("To the end of the run, when everything is healed and the cluster is whole:", self.options.end_ms());
+        text
+    }
+}
+
+/// Reads an option.
+fn parse_option(options: &mut SimOptions, name: &str, value: &str) -> Result<(), String> {
+    let number = |range: RangeInclusive<u64>| {
+        let number = value.parse().ok().filter(|number| range.contains(number));
+        number.ok_or_else(|| format!("`{value}` is no number of {name} from {} to {}", range.start(), range.end()))
+    };
+    match (name, value) {
+        ("seed", _) => options.seed = value.parse().map_err(|_| format!("`{value}` is no seed"))?,
+        ("brokers", _) => options.brokers = i32::try_from(number(BROKERS)?).ok(),
+        ("seconds", _) => options.seconds = Some(number(SECONDS)?),
+        ("transfers", "") => options.has_transfers = true,
+        ("shares", "") => options.has_shares = true,
+        ("jbod", "") => options.has_log_dirs = true,
+        ("may-lose-records", "") => options.may_lose_records = true,
+        ("mutant", _) => {
+            options.mutant = Some(Mutant::by_name(value).ok_or_else(|| format!("there is no mutant `{value}`"))?);
+        }
+        _ => return Err(format!("`{name} {value}` is neither `MOMENT COMMAND` nor a fact of the world")),
+    }
+    Ok(())
+}
+
+/// A fault, its time, and its text.
+fn parse_fault_line(moment: &str, line: &str) -> Result<(Instant, String, SimFault), String> {
+    let at = parse_time(moment).ok_or_else(|| format!("`{moment}` is no moment: 1.250000"))?;
+    if let Some(fault) = corruption::parse_line(line) {
+        return Ok((at, line.to_owned(), fault));
+    }
+    let command = parse_line(line).map_err(|error| error.to_string())?;
+    let fault = to_fault(&command).ok_or_else(|| format!("`{command}` cannot be planned"))?;
+    Ok((at, command.to_string(), fault))
+}
+
+/// `1.250000`, to the microsecond.
+fn parse_time(text: &str) -> Option<Instant> {
+    let (seconds, micros) = text.split_once('.')?;
+    let is_digits = micros.len() == 6 && micros.bytes().all(|byte| byte.is_ascii_digit());
+    let (seconds, micros): (u64, u64) = (seconds.parse().ok()?, micros.parse().ok()?);
+    let nanos = seconds.checked_mul(1_000_000_000)?.checked_add(micros * 1_000)?;
+    is_digits.then_some(Instant(nanos))
+}
+
+fn fault_brokers(fault: SimFault) -> Vec<BrokerId> {
+    match fault {
+        SimFault::Kill(id)
+        | SimFault::PowerLoss(id)
+        | SimFault::Wipe(id)
+        | SimFault::Stop(id)
+        | SimFault::Suspend(id)
+        | SimFault::Resume(id)
+        | SimFault::Start(id)
+        | SimFault::Isolate(id)
+        | SimFault::Disk(id, _)
+        | SimFault::Skew(id, _)
+        | SimFault::DropNext { broker: id, .. } => vec![id],
+        SimFault::CutOneWay(a, b) | SimFault::HealOneWay(a, b) | SimFault::Cut(a, b) | SimFault::Slow(a, b, _) => {
+            vec![a, b]
+        }
+        SimFault::Link(a, b, _) => vec![a, b],
+        SimFault::HealLinks | SimFault::KillAll => Vec::new(),
+    }
+}
+
+fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
+    let link = command.link();
+    let ends = match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
+        ([from], [to], true) => Some((*from, *to)),
+        _ => None,
+    };
+    let is_clients = ends.is_some_and(|(from, to)| from == CLIENTS || to == CLIENTS);
+    let plain = |fault: LinkFault| ends.map(|(from, to)| SimFault::Link(from, to, fault));
+    match command {
+        LinkCommand::Heal { .. } => Some(match ends {
+            Some((from, to)) if is_clients => SimFault::Link(from, to, LinkFault::Heal),
+            Some((from, to)) => SimFault::HealOneWay(from, to),
+            None => SimFault::HealLinks,
+        }),
+        LinkCommand::Cut { .. } if is_clients => plain(LinkFault::Stop),
+        LinkCommand::Cut { link } => match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
+            ([from], [to], true) => Some(SimFault::CutOneWay(*from, *to)),
+            ([a], [b], false) => Some(SimFault::Cut(*a, *b)),
+            ([id], [_, ..], false) => Some(SimFault::Isolate(*id)),
+            _ => None,
+        },
+        LinkCommand::Delay { by, jitter: Some(jitter), .. } => {
+            let us = u64::try_from(jitter.as_micros()).ok()?;
+            let slow = |(from, to)| SimFault::Slow(from, to, us);
+            if by.is_zero() { ends.map(slow) } else { plain(LinkFault::Late(us)) }
+        }
+        LinkCommand::Lose { share, .. } => plain(LinkFault::Lose(share.per_million)),
+        LinkCommand::Reorder { share, .. } => plain(LinkFault::Reorder(share.per_million)),
+        LinkCommand::Hold { .. } => plain(LinkFault::Hold),
+        LinkCommand::Release { .. } => None,
+        LinkCommand::Throttle { rate, .. } => plain(LinkFault::Narrow(rate.0.0)),
+        LinkCommand::Delay { jitter: None, .. } => None,
+    }
+}
+
+/// The fault that a command injects, if it can be planned.
+fn to_fault(command: &Command) -> Option<SimFault> {
+    match command {
+        Command::Kill { who: BrokerSelector::Ids(ids) } if ids.len() > 1 => Some(SimFault::KillAll),
+        Command::Kill { who } => single_broker(who).map(SimFault::Kill),
+        Command::Powerloss { who } => single_broker(who).map(SimFault::PowerLoss),
+        Command::Wipe { who } => single_broker(who).map(SimFault::Wipe),
+        Command::Stop { who } => single_broker(who).map(SimFault::Stop),
+        Command::Suspend { who } => single_broker(who).map(SimFault::Suspend),
+        Command::Resume { who } => single_broker(who).map(SimFault::Resume),
+        Command::Start { who } => single_broker(who).map(SimFault::Start),
+        Command::Disk(disk) => disk_command_to_fault(disk),
+        Command::Link(link) => link_command_to_fault(link),
+        Command::Clock(ClockCommand::Skew(skew)) => {
+            Some(SimFault::Skew(single_broker(&skew.brokers)?, skew.skew.millis))
+        }
+        Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 }) => Some(SimFault::DropNext {
+            broker: *broker,
+            api: traffic.api.0,
+            of_responses: traffic.direction == MessageDirection::Response,
+        }),
+        _ => None,
+    }
+}
+
+fn single_broker(selector: &BrokerSelector) -> Option<BrokerId> {
+    match selector {
+        BrokerSelector::Ids(ids) if ids.len() == 1 => Some(ids[0]),
+        _ => None,
+    }
+}
+
+fn disk_command_to_fault(command: &DiskCommand) -> Option<SimFault> {
+    let (who, fault) = match command {
+        DiskCommand::Slow { who, by } => (who, SimDiskFault::Slow(u64::try_from(by.as_micros()).ok()?)),
+        DiskCommand::Full { who } => (who, SimDiskFault::Full),
+        DiskCommand::Fail { who } => (who, SimDiskFault::Fail),
+        DiskCommand::Corrupt { who, partition: None, offset: None } => (who, SimDiskFault::DamageTail),
+        DiskCommand::Corrupt { .. } => return None,
+        DiskCommand::Heal { who } => (who, SimDiskFault::Heal),
+    };
+    Some(SimFault::Disk(single_broker(who)?, fault))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::world::disk::DamageKind;
+    use kafka_protocol::messages::ApiKey;
+
+    #[test]
+    fn what_is_written_is_read_again() {
+        let (a, b) = (BrokerId(1), BrokerId(3));
+        let faults = [
+            SimFault::Kill(a),
+            SimFault::PowerLoss(a),
+            SimFault::Wipe(b),
+            SimFault::Stop(a),
+            SimFault::Suspend(b),
+            SimFault::Resume(b),
+            SimFault::Start(a),
+            SimFault::CutOneWay(a, b),
+            SimFault::Cut(a, b),
+            SimFault::Isolate(b),
+            SimFault::Slow(b, a, 59_999),
+            SimFault::HealOneWay(a, b),
+            SimFault::HealLinks,
+            SimFault::Link(a, b, LinkFault::Late(1_234_567)),
+            SimFault::Link(CLIENTS, b, LinkFault::Late(77)),
+            SimFault::Link(a, b, LinkFault::Lose(123_457)),
+            SimFault::Link(a, b, LinkFault::Reorder(31_415)),
+            SimFault::Link(b, a, LinkFault::Hold),
+            SimFault::Link(b, CLIENTS, LinkFault::Narrow(12_345)),
+            SimFault::Link(b, CLIENTS, LinkFault::Stop),
+            SimFault::Link(b, CLIENTS, LinkFault::Heal),
+            SimFault::DropNext { broker: b, api: ApiKey::Produce, of_responses: true },
+            SimFault::DropNext { broker: a, api: ApiKey::EndTxn, of_responses: false },
+            SimFault::Skew(a, -119_999),
+            SimFault::Skew(b, 0),
+            SimFault::KillAll,
+            SimFault::Disk(a, SimDiskFault::Slow(20_500)),
+            SimFault::Disk(b, SimDiskFault::Full),
+            SimFault::Disk(a, SimDiskFault::Fail),
+            SimFault::Disk(b, SimDiskFault::DamageTail),
+            SimFault::Disk(a, SimDiskFault::Heal),
+            SimFault::Disk(a, SimDiskFault::Damage(DamageKind::Record, 0)),
+            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Stretch, u32::MAX)),
+            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Quorum, 2)),
+            SimFault::Disk(a, SimDiskFault::Damage(DamageKind::Batch, 7)),
+            SimFault::Disk(b, SimDiskFault::Damage(DamageKind::Everything, 8)),
+        ];
+        let faults = (1..).zip(faults).map(|(n, fault)| (Instant::from_millis(n * 1_337), fault)).collect();
+        let usual = PlanFile {
+            options: SimOptions { brokers: Some(3), ..SimOptions::for_seed(77) },
+            plan: FaultPlan { faults },
+        };
+        assert_eq!(PlanFile::parse(&usual.to_text()), Ok(usual.clone()));
+        let mutant = Some(Mutant::NoPreVote);
+        let options = SimOptions {
+            seconds: Some(60),
+            has_transfers: true,
+            has_shares: true,
+            has_log_dirs: true,
+            mutant,
+            may_lose_records: true,
+            ..usual.options
+        };
+        let file = PlanFile { options, ..usual };
+        assert_eq!(PlanFile::parse(&file.to_text()), Ok(file));
+    }
+
+    #[test]
+    fn a_line_that_makes_no_sense_is_named() {
+        let wrong = |line: &str| PlanFile::parse(&format!("seed 1\nbrokers 3\n{line}\n")).expect_err(line);
+        assert!(wrong("1.000000 explode 2").starts_with("line 3:"));
+        assert!(wrong("1.0 kill 2").starts_with("line 3:"));
+        assert!(wrong("1.000000 topic list").starts_with("line 3:"));
+        assert_eq!(wrong("1.000000 kill 4"), "there is no broker 4");
+        assert_eq!(wrong("1.000000 kill 1,2"), "line 3: `kill 1,2` cannot be planned; `kill 1,2,3` can");
+        assert!(wrong("1.000000 link heal 1 2").starts_with("line 3: `link heal 1 2` cannot be planned; "));
+        assert_eq!(wrong("brokers 2"), "line 3: `2` is no number of brokers from 3 to 9");
+        assert_eq!(wrong("mutant none"), "line 3: there is no mutant `none`");
+    }
+}

@@ -1,0 +1,659 @@
+//! A run that can be stepped, rewound and branched. It stores checkpoints, at first one for each virtual second, and
+//! the commands between them.
+//!
+//! Invariants: the same commands at the same steps give the same state, so a run that was rewound and continued returns
+//! to its earlier state. A command in the past discards everything after it and starts a new branch.
+//!
+//! There are at most [`CHECKPOINTS_MAX`] checkpoints. Older ones are thinned out, so a long run has a bounded memory,
+//! and going back far costs a few more virtual seconds.
+//!
+//! If an assertion of the engine fails, this history ends just before that step, with an intact state.
+//!
+//! Not here: the speed. The caller decides how much virtual time passes.
+
+use crate::sim::check::Violation;
+use crate::sim::run::execute;
+use crate::sim::run::observer_feed::SimObserver;
+use crate::sim::run::{self, RunPhase, SimRun};
+use crate::sim::world::{StepOutcome, World};
+use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
+use kafkarium_engine::panics::caught;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::cluster_api::{ClusterReport, ReportScope};
+use kafkarium_observer::command_history::{CommandHistory, HistoryEntry};
+use kafkarium_observer::messages::MessageRing;
+use kafkarium_observer::observation::Observer;
+use kafkarium_observer::view::{BrokerState, ClockMode, ViewRequest, WireMessage, WireRequest};
+use kafkarium_protocol::ids::BrokerId;
+use std::any::Any;
+use std::fmt;
+use std::time::Duration;
+
+/// How far apart checkpoints are, in virtual milliseconds.
+const CHECKPOINT_EVERY_MS: u64 = 1_000;
+/// The most checkpoints that are kept.
+const CHECKPOINTS_MAX: usize = 64;
+
+/// A state to return to.
+#[derive(Debug, Clone)]
+struct Checkpoint {
+    steps: u64,
+    next_command: usize,
+    run: SimRun,
+    observer: Option<Box<SimObserver>>,
+    undo: Vec<Command>,
+}
+
+/// A rule that was broken, and when.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TimedViolation {
+    /// The step after which it was found.
+    pub step: u64,
+    pub at: Instant,
+    /// Which, and how.
+    pub violation: Violation,
+}
+
+impl fmt::Display for TimedViolation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ms = self.at.as_millis();
+        write!(f, "{} (T {}.{:03} s, step {})", self.violation, ms / 1_000, ms % 1_000, self.step)
+    }
+}
+
+/// A command that was given.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CommandEntry {
+    /// The step at which it was given.
+    pub step: u64,
+    pub at: Instant,
+    pub command: Command,
+    /// When it ended, and whether it succeeded: it can take virtual time, and can be refused.
+    pub outcome: Option<(Instant, bool)>,
+    /// The step at which it ended.
+    pub end_step: u64,
+}
+
+/// A simulation with its checkpoints and commands, which can be stepped, rewound and branched.
+#[derive(Debug, Clone)]
+pub struct Timeline {
+    run: SimRun,
+    steps: u64,
+    commands: Vec<CommandEntry>,
+    next_command: usize,
+    checkpoints: Vec<Checkpoint>,
+    is_in_command: bool,
+    branch: u32,
+    furthest: Instant,
+    /// The number of steps by then.
+    furthest_step: u64,
+    violation: Option<TimedViolation>,
+    /// The step before an assertion of the engine fails, and the violation.
+    failed_assertion: Option<(u64, Violation)>,
+    /// The observer's view; `None` without an observer.
+    observer: Option<Box<SimObserver>>,
+    /// Commands that undo the last interventions, the newest last.
+    undo: Vec<Command>,
+}
+
+impl Timeline {
+    /// A timeline at its beginning.
+    pub fn new(run: SimRun) -> Timeline {
+        Timeline {
+            furthest: run.world.now,
+            furthest_step: 0,
+            run,
+            steps: 0,
+            commands: Vec::new(),
+            next_command: 0,
+            checkpoints: Vec::new(),
+            is_in_command: false,
+            branch: 0,
+            violation: None,
+            failed_assertion: None,
+            observer: None,
+            undo: Vec::new(),
+        }
+    }
+
+    /// A timeline at its beginning, with an observer.
+    pub fn with_observer(mut run: SimRun) -> Timeline {
+        let observer = Some(Box::new(SimObserver::new(&mut run.world)));
+        Timeline { observer, ..Timeline::new(run) }
+    }
+
+    /// The next messages if nothing intervenes, found in a copy of the run: as many as requested, or those of the
+    /// next `max_steps` steps.
+    pub fn predict_messages(&self, request: &WireRequest, messages: usize, max_steps: usize) -> Vec<WireMessage> {
+        let mut run = self.run.clone();
+        let Some(first) = run.world.wire.as_ref().map(MessageRing::next_id) else { return Vec::new() };
+        let new_messages = |run: &SimRun| {
+            let shown = run.world.wire.as_ref().map(|ring| ring.view(request, true).messages).unwrap_or_default();
+            shown.into_iter().filter(|message| message.id >= first).collect::<Vec<_>>()
+        };
+        for step in 1..=max_steps {
+            // What fails an assertion is never sent.
+            if !matches!(caught(|| run.step()), Ok(Ok(Some(_)))) {
+                break;
+            }
+            let shown = if step % 32 == 0 { new_messages(&run) } else { Vec::new() };
+            if shown.len() >= messages {
+                return shown.into_iter().take(messages).collect();
+            }
+        }
+        new_messages(&run).into_iter().take(messages).collect()
+    }
+
+    /// The observer, updated to this moment. `request` selects the logs to look into.
+    ///
+    /// # Panics
+    /// Without an observer.
+    pub fn refreshed_observer(&mut self, clock: ClockMode, request: &ViewRequest) -> &mut Observer {
+        let watch = self.observer.as_mut().expect("somebody looks at it");
+        // A restored checkpoint has its own selection.
+        watch.observer.select_partition(request.partition_detail.as_ref());
+        watch.refresh(&self.run.world, clock);
+        &mut watch.observer
+    }
+
+    /// What there is at this moment. This does not affect views.
+    ///
+    /// # Panics
+    /// Without an observer.
+    pub fn report(&self, clock: ClockMode, scope: &ReportScope) -> ClusterReport {
+        let mut watch = self.observer.clone().expect("somebody looks at it");
+        watch.refresh(&self.run.world, clock);
+        watch.observer.report(scope)
+    }
+
+    /// The observer with its last view.
+    ///
+    /// # Panics
+    /// Without an observer.
+    pub fn observer(&self) -> &Observer {
+        &self.observer.as_ref().expect("somebody looks at it").observer
+    }
+
+    /// How a broker has ended, if there is an observer.
+    pub(in crate::sim) fn exit_state(&self, id: BrokerId) -> Option<BrokerState> {
+        self.observer.as_ref()?.observer.broker_cards(1).into_iter().find(|card| card.id == id).map(|card| card.state)
+    }
+
+    /// The simulated cluster at this moment.
+    pub fn world(&self) -> &World {
+        &self.run.world
+    }
+
+    /// The virtual time.
+    pub fn now(&self) -> Instant {
+        self.run.world.now
+    }
+
+    /// The run's phase. Just before an assertion that fails it is over.
+    pub fn phase(&self) -> RunPhase {
+        if self.is_at_failed_assertion() { RunPhase::Done } else { self.run.phase() }
+    }
+
+    /// Whether it is the run of a seed, with clients and faults of its own.
+    pub fn has_plan(&self) -> bool {
+        self.run.phase() != RunPhase::Interactive
+    }
+
+    fn is_at_failed_assertion(&self) -> bool {
+        self.failed_assertion.as_ref().is_some_and(|(steps, _)| *steps == self.steps)
+    }
+
+    /// The number of steps up to now.
+    pub fn steps(&self) -> u64 {
+        self.steps
+    }
+
+    /// How often a command in the past started a new branch.
+    pub fn branch(&self) -> u32 {
+        self.branch
+    }
+
+    /// The latest moment of this branch.
+    pub fn furthest(&self) -> Instant {
+        self.furthest
+    }
+
+    fn update_furthest(&mut self) {
+        self.furthest = self.furthest.max(self.now());
+        self.furthest_step = self.furthest_step.max(self.steps);
+    }
+
+    /// Returns to the latest moment: repeats the steps up to then, and no others of the same moment.
+    pub fn go_to_end(&mut self) {
+        let (end, step) = (self.furthest, self.furthest_step);
+        self.advance_to_step(step);
+        while self.replay_commands(Some(end)).is_some() {}
+        if self.phase() == RunPhase::Interactive {
+            self.run.world.advance_to(end.max(self.now()));
+        }
+    }
+
+    /// Whether the present is before the latest moment of this branch.
+    pub fn is_in_the_past(&self) -> bool {
+        self.now() < self.furthest
+    }
+
+    /// The first rule that was broken on this branch.
+    pub fn violation(&self) -> Option<&TimedViolation> {
+        self.violation.as_ref()
+    }
+
+    /// The commands of this branch that changed something or may have.
+    pub fn commands(&self) -> &[CommandEntry] {
+        &self.commands
+    }
+
+    /// The commands up to now, for a demo.
+    pub fn command_history(&self, seed: u64) -> CommandHistory {
+        let so_far = |moment: Instant| Duration::from_millis(moment.as_millis());
+        let deeds = self.commands.iter().take(self.next_command).filter_map(|entry| {
+            let (until, _) = entry.outcome.filter(|(_, is_done)| *is_done)?;
+            Some(HistoryEntry { started_at: so_far(entry.at), ended_at: so_far(until), command: entry.command.clone() })
+        });
+        // Nothing happens before the first checkpoint.
+        let first = self.checkpoints.first().map_or(self.world(), |point| &point.run.world);
+        CommandHistory {
+            brokers: u8::try_from(first.nodes.len()).unwrap_or(u8::MAX),
+            seed: Some(seed),
+            entries: deeds.collect(),
+            topics: self.observer().topic_create_commands(),
+            now: so_far(self.now()),
+        }
+    }
+
+    /// Processes the next event, with the commands given at this point; `None` at the end.
+    pub fn step(&mut self) -> Option<StepOutcome> {
+        self.replay_commands(None);
+        self.advance()
+    }
+
+    /// Steps until `should_stop` returns true, or until a moment. Returns whether it did.
+    pub fn run_until(&mut self, end: Instant, mut should_stop: impl FnMut(&World, &StepOutcome) -> bool) -> bool {
+        self.run_while(end, |timeline, outcome| !should_stop(&timeline.run.world, outcome))
+    }
+
+    /// Steps while `should_continue` returns true, up to a moment. Returns whether it stopped before.
+    fn run_while(&mut self, end: Instant, mut should_continue: impl FnMut(&Timeline, &StepOutcome) -> bool) -> bool {
+        loop {
+            if self.replay_commands(Some(end)).is_some() {
+                continue;
+            }
+            if self.next_at().is_none_or(|at| at > end) {
+                return false;
+            }
+            let Some(outcome) = self.step() else { return false };
+            if !should_continue(self, &outcome) {
+                return true;
+            }
+        }
+    }
+
+    /// Advances time to a moment, but not beyond the first broken rule.
+    pub fn run_to_or_violation(&mut self, end: Instant) {
+        let was_broken = self.violation.is_some();
+        if !self.run_while(end, |timeline, _| timeline.violation.is_some() == was_broken) {
+            self.run_to(end);
+        }
+    }
+
+    /// Advances time to a moment, with all events that are due by then.
+    pub fn run_to(&mut self, end: Instant) {
+        self.run_until(end, |_, _| false);
+        if self.phase() == RunPhase::Interactive {
+            self.run.world.advance_to(end.max(self.now()));
+            self.update_furthest();
+        }
+    }
+
+    /// When the next event happens.
+    pub fn next_at(&self) -> Option<Instant> {
+        (self.phase() != RunPhase::Done).then(|| self.run.world.next_event_at())?
+    }
+
+    /// Goes to a moment in the past, or forward again. A command that took virtual time is never split: a moment within
+    /// it leads to its start.
+    pub fn go_to(&mut self, at: Instant) {
+        if at >= self.now() {
+            return self.run_to(at);
+        }
+        let reached = self.checkpoints.partition_point(|point| point.run.world.now <= at);
+        // The first checkpoint is the beginning: nothing is before it.
+        let Some(point) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
+        self.restore(point);
+        let later = self.split_off_commands(|entry| entry.at <= at && entry.outcome.is_some_and(|(end, _)| at < end));
+        self.run_to(later.first().map_or(at, |entry| entry.at));
+        self.commands.extend(later);
+    }
+
+    /// Goes to the state after so many steps, or to the start of the command that this step belongs to.
+    pub fn go_to_step(&mut self, step: u64) {
+        if step >= self.steps {
+            return self.advance_to_step(step);
+        }
+        let reached = self.checkpoints.partition_point(|point| point.steps <= step);
+        let Some(point) = self.checkpoints.get(reached.saturating_sub(1)).cloned() else { return };
+        self.restore(point);
+        let later = self.split_off_commands(|entry| entry.step <= step && step < entry.end_step);
+        self.advance_to_step(later.first().map_or(step, |entry| entry.step));
+        self.commands.extend(later);
+    }
+
+    /// Removes and returns the first command that fits and all later ones.
+    fn split_off_commands(&mut self, fits: impl Fn(&CommandEntry) -> bool) -> Vec<CommandEntry> {
+        let index = self.commands.iter().position(fits).unwrap_or(self.commands.len());
+        self.commands.split_off(index)
+    }
+
+    /// Continues to a step, or beyond it if a command takes more steps.
+    fn advance_to_step(&mut self, step: u64) {
+        while self.steps < step && (self.replay_commands(None).is_some() || self.advance().is_some()) {}
+    }
+
+    /// Answers a question in a copy of the run, so that neither time nor history changes here. The copy has the
+    /// observer, which knows how a broker has ended.
+    pub fn query(&self, query: Command) -> Reply {
+        Timeline { observer: self.observer.clone(), ..Timeline::new(self.run.clone().without_plan()) }.execute(query)
+    }
+
+    /// Executes a command now. In the past it starts a new branch and discards what came after. A question changes
+    /// nothing, and is not part of the history.
+    pub fn execute(&mut self, command: Command) -> Reply {
+        let is_read_only = matches!(command, Command::Status | Command::Pipelines { .. } | Command::Expect { .. });
+        if is_read_only || command == Command::Broker(BrokerCommand::List) {
+            return execute::execute(self, &command);
+        }
+        let command =
+            match resolve_selector(command.clone(), |selector| execute::resolve_brokers(self.world(), selector)) {
+                Ok(command) => command,
+                Err(_) if execute::awaits_election(self.world(), &command) => command,
+                Err(reason) => return Reply::failed(reason),
+            };
+        self.checkpoint_if_due();
+        self.fork();
+        self.commands.push(CommandEntry {
+            step: self.steps,
+            at: self.now(),
+            command,
+            outcome: None,
+            end_step: self.steps,
+        });
+        self.replay_commands(None).expect("a command was just given")
+    }
+
+    /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
+    pub fn fork(&mut self) -> bool {
+        let has_failed_assertion = self.failed_assertion.take().is_some();
+        let forgets = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
+        self.commands.truncate(self.next_command);
+        // Time also passes between two steps, and commands are given there.
+        let (steps, next_command, now) = (self.steps, self.next_command, self.now());
+        self.checkpoints
+            .retain(|point| point.steps <= steps && point.next_command <= next_command && point.run.world.now <= now);
+        if forgets {
+            self.branch += 1;
+            (self.furthest, self.furthest_step) = (now, steps);
+            self.violation.take_if(|broken| broken.step > steps);
+        }
+        forgets
+    }
+
+    /// Processes the next event, also for commands that wait.
+    pub(in crate::sim) fn advance(&mut self) -> Option<StepOutcome> {
+        if let Some((_, violation)) = self.failed_assertion.clone().filter(|_| self.is_at_failed_assertion()) {
+            self.record_violation(self.steps + 1, violation);
+            return None;
+        }
+        self.checkpoint_if_due();
+        let outcome = match caught(|| self.run.step()) {
+            Ok(outcome) => outcome,
+            Err(panic) => {
+                self.failed_assertion = Some((self.steps, run::panic_violation(&*panic)));
+                // Repeats the steps up to here, and notes the assertion.
+                self.restore_last();
+                while self.step().is_some() {}
+                return None;
+            }
+        };
+        if !matches!(outcome, Ok(None)) {
+            self.steps += 1;
+        }
+        self.update_furthest();
+        let outcome = outcome.unwrap_or_else(|violation| {
+            self.record_violation(self.steps, violation);
+            Some(StepOutcome::default())
+        });
+        self.update_observer();
+        outcome
+    }
+
+    fn update_observer(&mut self) {
+        if let Some(watch) = &mut self.observer {
+            watch.update(&mut self.run.world);
+        }
+    }
+
+    /// Restores the last checkpoint: a panic leaves an invalid state.
+    fn restore_last(&mut self) {
+        let reached = self.checkpoints.partition_point(|point| point.steps <= self.steps);
+        let point = self.checkpoints[..reached].last().expect("a checkpoint is kept before anything happens").clone();
+        self.restore(point);
+    }
+
+    /// Removes a command that has failed an assertion of the engine, and restores the state before it.
+    fn roll_back_command(&mut self, entry: usize, panic: &(dyn Any + Send)) -> Reply {
+        let CommandEntry { step, at, .. } = self.commands[entry];
+        self.commands.truncate(entry);
+        self.restore_last();
+        self.is_in_command = false;
+        self.advance_to_step(step);
+        self.replay_commands(None);
+        self.run.world.advance_to(at.max(self.now()));
+        let violation = run::panic_violation(panic);
+        let reason = violation.to_string();
+        self.record_violation(self.steps, violation);
+        Reply::failed(reason)
+    }
+
+    fn restore(&mut self, point: Checkpoint) {
+        Checkpoint {
+            steps: self.steps,
+            next_command: self.next_command,
+            run: self.run,
+            observer: self.observer,
+            undo: self.undo,
+        } = point;
+    }
+
+    /// The commands that undo earlier ones, the newest last.
+    pub(in crate::sim) fn undo_stack(&mut self) -> &mut Vec<Command> {
+        &mut self.undo
+    }
+
+    /// The run, for a command to change it.
+    pub(in crate::sim) fn run_mut(&mut self) -> &mut SimRun {
+        &mut self.run
+    }
+
+    /// Executes the commands that were given at this point, up to a moment.
+    fn replay_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
+        let mut reply = None;
+        while let Some(CommandEntry { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
+            && step <= self.steps
+            && until.is_none_or(|until| at <= until)
+        {
+            self.next_command += 1;
+            // Time had passed between the last step and the command.
+            self.run.world.advance_to(at.max(self.now()));
+            let (now, line) = (self.now(), command.to_string());
+            self.run.world.trace.add_line(now, format_args!("command {line}"));
+            self.is_in_command = true;
+            self.run.checkers.is_interactive = true;
+            let entry = self.next_command - 1;
+            let pinned = execute::pin_brokers(self, &command);
+            let (command, done) = match pinned {
+                Ok(pinned) => match caught(|| execute::execute(self, &pinned)) {
+                    Ok(done) => (pinned, done),
+                    Err(panic) => return Some(self.roll_back_command(entry, &*panic)),
+                },
+                Err(reason) => (command, Reply::failed(reason)),
+            };
+            let outcome = Some((self.now(), done.is_done()));
+            if let Some(entry) = self.commands.get_mut(entry) {
+                (entry.outcome, entry.command, entry.end_step) = (outcome, command.clone(), self.steps);
+            }
+            reply = Some(done);
+            self.is_in_command = false;
+            let undo = command.undo().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
+            if reply.as_ref().is_some_and(Reply::is_done) {
+                self.undo.retain(|undo| !command.completes_undo(undo));
+                self.undo.extend(undo);
+            }
+            self.update_observer();
+        }
+        reply
+    }
+
+    fn record_violation(&mut self, step: u64, violation: Violation) {
+        if let Some(watch) = &mut self.observer {
+            watch.on_violation(&violation);
+        }
+        let broken = TimedViolation { step, at: self.now(), violation };
+        self.violation.get_or_insert(broken);
+    }
+
+    /// Adds a checkpoint if it is due, never within a command.
+    fn checkpoint_if_due(&mut self) {
+        let is_due = |last: &Checkpoint| {
+            self.steps > last.steps && self.now() >= last.run.world.now.plus_millis(CHECKPOINT_EVERY_MS)
+        };
+        if !self.is_in_command && self.checkpoints.last().is_none_or(is_due) {
+            self.checkpoints.push(Checkpoint {
+                steps: self.steps,
+                next_command: self.next_command,
+                run: self.run.clone(),
+                observer: self.observer.clone(),
+                undo: self.undo.clone(),
+            });
+            self.thin_checkpoints();
+        }
+    }
+
+    /// Removes the checkpoint whose neighbours are closest together, relative to its age.
+    fn thin_checkpoints(&mut self) {
+        if self.checkpoints.len() <= CHECKPOINTS_MAX {
+            return;
+        }
+        let now_ms = self.now().as_millis();
+        let at_ms = |index: usize| self.checkpoints[index].run.world.now.as_millis();
+        // The first one is the beginning, and always stays. The last one is used most.
+        let inner = 1..self.checkpoints.len() - 1;
+        let worth = |index: &usize| (at_ms(index + 1) - at_ms(index - 1)) * 1_000 / (now_ms - at_ms(*index) + 1);
+        if let Some(index) = inner.min_by_key(worth) {
+            self.checkpoints.remove(index);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sim::run::SimOptions;
+    use kafkarium_command::parse_line;
+
+    fn at(ms: u64) -> Instant {
+        Instant::from_millis(ms)
+    }
+
+    fn execute_line(timeline: &mut Timeline, line: &str) -> Reply {
+        timeline.execute(parse_line(line).expect("a command"))
+    }
+
+    #[test]
+    fn a_rewound_run_comes_to_the_same_state_again() {
+        let mut timeline = Timeline::new(SimRun::new(SimOptions::for_seed(5), None));
+        timeline.go_to(at(4_000));
+        let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
+        timeline.go_to(at(9_000));
+        timeline.go_to(at(4_000));
+        assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
+        timeline.go_to_step(steps - 1);
+        assert!(timeline.is_in_the_past());
+        timeline.step();
+        assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
+        timeline.go_to(at(9_000));
+        assert!(!timeline.is_in_the_past());
+        assert_eq!((timeline.branch(), timeline.violation()), (0, None));
+    }
+
+    #[test]
+    fn a_command_that_fails_an_assertion_leaves_the_world_as_it_was() {
+        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+        timeline.run_to(at(1_500));
+        assert!(execute_line(&mut timeline, "kill 3").is_done());
+        timeline.run_to(at(2_700));
+        let before = (timeline.steps(), timeline.now(), timeline.world().trace.hash());
+        let command = parse_line("start 3").expect("a command");
+        let (step, at) = (timeline.steps, timeline.now());
+        timeline.commands.push(CommandEntry { step, at, command, outcome: None, end_step: step });
+        timeline.next_command += 1;
+        // What a panic may leave behind.
+        timeline.run.world.nodes.clear();
+        assert!(!timeline.roll_back_command(1, &"a broker has an end").is_done());
+        assert_eq!((timeline.steps(), timeline.now(), timeline.world().trace.hash()), before);
+        assert_eq!(timeline.violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
+        assert!(execute_line(&mut timeline, "start 3").is_done());
+    }
+
+    #[test]
+    fn rewinding_into_a_command_goes_to_its_start() {
+        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+        timeline.run_to(at(2_000));
+        let entry = timeline.steps();
+        assert!(!execute_line(&mut timeline, "wait alive = 9 --within 3s").is_done());
+        let end = timeline.now();
+        assert!(end > at(4_900), "{end}");
+        let done = (timeline.steps(), timeline.world().trace.hash());
+        for go_back in [
+            |timeline: &mut Timeline| timeline.go_to(at(4_000)),
+            |timeline: &mut Timeline| timeline.go_to_step(timeline.steps() - 1),
+        ] {
+            go_back(&mut timeline);
+            assert_eq!((timeline.steps(), timeline.now() <= at(2_000), timeline.commands().len()), (entry, true, 1));
+            timeline.go_to(at(1_500));
+            assert_eq!(timeline.now(), at(1_500));
+            timeline.go_to(end);
+            assert_eq!((timeline.steps(), timeline.world().trace.hash()), done);
+        }
+        timeline.go_to(at(3_000));
+        assert!(timeline.query(parse_line("topic list").expect("a question")).is_done());
+        assert!(timeline.is_in_the_past() && timeline.branch() == 0, "a question changes nothing");
+    }
+
+    #[test]
+    fn a_command_in_the_past_begins_a_branch_and_is_repeated_with_it() {
+        let mut timeline = Timeline::new(SimRun::interactive(3, 3));
+        timeline.run_to(at(2_000));
+        assert!(execute_line(&mut timeline, "topic create orders --partitions 2 --replicas 3").is_done());
+        timeline.run_to(at(6_000));
+        assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
+        timeline.go_to(at(1_500));
+        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert_eq!((timeline.branch(), timeline.commands().len()), (0, 1));
+        assert!(execute_line(&mut timeline, "kill 3").is_done());
+        assert_eq!((timeline.branch(), timeline.commands().len()), (1, 1));
+        timeline.run_to(at(6_000));
+        assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_done());
+        assert!(execute_line(&mut timeline, "kill 2").is_done());
+        timeline.run_to(at(7_000));
+        assert!(execute_line(&mut timeline, "expect alive = 1").is_done());
+        let hash = timeline.world().trace.hash();
+        timeline.go_to(at(5_000));
+        timeline.run_to(at(7_000));
+        assert_eq!(timeline.world().trace.hash(), hash);
+    }
+}

@@ -1,0 +1,572 @@
+//! The simulated network between clients and brokers: requests, responses, and connections that open and close.
+//!
+//! A connection keeps its order, and closes when its broker's process ends. A machine without power sends nothing, so
+//! clients wait for their timeouts.
+//!
+//! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
+
+use super::{PendingRequest, PowerState, SimEvent, StepOutcome, World, wall_time};
+use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, ConnectionKey, SimConnection};
+use crate::sim::clients::{ClientContext, SimClient, SimClientId};
+use kafka_protocol::messages::ApiVersionsRequest;
+use kafkarium_client::{OutgoingRequest, RequestResult, newest_version};
+use kafkarium_command::link_faults::{CLIENTS, Link};
+use kafkarium_engine::io::{Input, RequestToken};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::messages::{MessageKey, MessageRole};
+use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+/// So many clients that fail within so much time are a retry storm.
+const STORM_CLIENTS_MIN: usize = 8;
+const STORM_WINDOW: Duration = Duration::from_millis(20);
+/// After this pause a new storm begins.
+const STORM_GAP: Duration = Duration::from_millis(500);
+
+/// The client of requests from outside the simulation ([`World::send_admin_request`]).
+const ADMIN_CLIENT: SimClientId = SimClientId(u32::MAX);
+/// The connection of requests from outside.
+pub(super) const ADMIN_CONNECTION: ConnectionId = ConnectionId(0);
+/// How long a request from outside is under way, in nanoseconds.
+const ADMIN_DELAY_NS: u64 = 100_000;
+/// How long it takes to refuse a connection, in nanoseconds.
+const CONNECTION_REFUSED_NS: u64 = 100_000;
+/// How late a request is that arrives after its client has repeated it, in milliseconds.
+const LATE_MS_MIN: u64 = 1_500;
+const LATE_MS_MAX: u64 = 4_000;
+/// Consumers have read new records within this time, in milliseconds.
+const READ_AFTER_MS: u64 = 500;
+/// The version of ApiVersions that all brokers support.
+const API_VERSIONS_VERSION: i16 = 0;
+
+/// A request on its way.
+#[derive(Debug, Clone)]
+pub struct InFlightRequest {
+    client: SimClientId,
+    connection: ConnectionId,
+    broker: BrokerId,
+    /// The broker's start that the connection was opened to.
+    incarnation: u32,
+    attempt: u64,
+    version: i16,
+    request: Request,
+}
+
+impl InFlightRequest {
+    pub(super) fn broker(&self) -> BrokerId {
+        self.broker
+    }
+
+    pub(super) fn key(&self) -> MessageKey {
+        MessageKey::Client(self.connection, self.attempt, MessageRole::Request)
+    }
+
+    /// Its data for the ring of messages.
+    pub(super) fn wire_parts(&self) -> (SimClientId, BrokerId, MessageKey, RequestHeader, &Request) {
+        let (api, version) = (self.request.api(), self.version);
+        let correlation_id = super::wire_capture::correlation_id(self.attempt);
+        let header = RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
+        (self.client, self.broker, self.key(), header, &self.request)
+    }
+}
+
+impl World {
+    /// Adds a client, which begins at once.
+    pub fn add_client(&mut self, client: SimClient) {
+        let id = client.id();
+        self.clients.insert(id, client);
+        self.schedule(self.now, SimEvent::ClientPoll { client: id });
+    }
+
+    /// Ends a client's process, and closes its connections.
+    pub fn remove_client(&mut self, id: SimClientId) -> Option<SimClient> {
+        let mut client = self.clients.remove(&id)?;
+        self.deferred.remove(&id);
+        self.close_client_connections(&mut client);
+        Some(client)
+    }
+
+    /// The id for a new client.
+    pub fn next_client_id(&self) -> SimClientId {
+        self.clients.keys().next_back().map_or(SimClientId(0), |last| SimClientId(last.0 + 1))
+    }
+
+    /// Gives a client a turn at once, after a command has changed it.
+    pub fn poll_client_soon(&mut self, id: SimClientId) {
+        self.schedule(self.now, SimEvent::ClientPoll { client: id });
+    }
+
+    /// Pauses a client's process; messages to it wait.
+    pub fn pause_client(&mut self, id: SimClientId) {
+        if let Some(client) = self.clients.get_mut(&id) {
+            client.is_paused = true;
+        }
+    }
+
+    /// Resumes a client's process, which gets the messages that waited.
+    pub fn resume_client(&mut self, id: SimClientId) {
+        let Some(client) = self.clients.get_mut(&id) else { return };
+        client.is_paused = false;
+        client.planned_wake = None;
+        for event in self.deferred.remove(&id).unwrap_or_default() {
+            self.schedule(self.now, event);
+        }
+        self.schedule(self.now, SimEvent::ClientPoll { client: id });
+    }
+
+    /// Whether records are still on their way, or have arrived so recently that consumers may lack them. Records that a
+    /// client has given up, or that need no response, can arrive after its end.
+    pub fn has_recent_writes(&self) -> bool {
+        let writes =
+            |event: &SimEvent| matches!(event, SimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
+        let stopped = self.stalled_messages.iter().map(|(_, event)| event);
+        self.now < self.written_at.plus_millis(READ_AFTER_MS) || self.queue.values().chain(stopped).any(writes)
+    }
+
+    /// Makes members leave their groups for good. Returns whether there were any.
+    pub fn retire_members(&mut self) -> bool {
+        let retired: Vec<SimClientId> = self
+            .clients
+            .values_mut()
+            .filter(|client| client.stays_in_group())
+            .map(|client| {
+                client.retire();
+                client.id()
+            })
+            .collect();
+        for client in &retired {
+            self.schedule(self.now, SimEvent::ClientPoll { client: *client });
+        }
+        !retired.is_empty()
+    }
+
+    /// Whether a client's process runs. If it is paused, the event waits.
+    pub(super) fn admit_client_event(&mut self, event: &SimEvent) -> bool {
+        let Some(client) = event.client().and_then(|id| self.clients.get_mut(&id)) else { return true };
+        if client.is_paused {
+            self.deferred.entry(client.id()).or_default().push(event.clone());
+        }
+        !client.is_paused
+    }
+
+    /// A request arrives at its broker.
+    pub(super) fn deliver_request(&mut self, sent: InFlightRequest) -> StepOutcome {
+        if let Some(until) = self.muted_until(sent.connection) {
+            self.schedule(until, SimEvent::Request(Box::new(sent)));
+            return StepOutcome::default();
+        }
+        let key = sent.key();
+        let InFlightRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
+        if self.nodes.get(&broker).is_none_or(|node| node.incarnation != incarnation || node.power == PowerState::Off) {
+            let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
+            self.with_wire(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.schedule(at, SimEvent::Response { client, connection, attempt, response: None });
+            return StepOutcome::default();
+        }
+        let label = request.api().name();
+        if self.links.consume_drop(broker, false, label) {
+            self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
+            self.with_wire(|ring, now| ring.record_dropped(key, now, "dropped"));
+            return StepOutcome::default();
+        }
+        self.with_wire(|ring, now| ring.record_delivered(key, now));
+        let dialer = self.clients.get(&client).map(|client| &client.connections);
+        if dialer.is_some_and(|dialer| dialer.has_newer(broker, connection)) {
+            *self.counts.entry("clients' requests overtaken").or_default() += 1;
+        }
+        if matches!(request, Request::Produce(_)) {
+            self.written_at = self.now;
+        }
+        self.tokens += 1;
+        let token = RequestToken(self.tokens);
+        let correlation_id = i32::try_from(self.tokens % 1_000_000).expect("six digits");
+        let client_id = self.clients.get(&client).and_then(SimClient::client_id).map(str::to_owned);
+        let header = RequestHeader {
+            api: request.api(),
+            version,
+            correlation_id,
+            client_id,
+            client_host: Some(Ipv4Addr::LOCALHOST.into()),
+        };
+        let request = if self.has_codec { request_round_trip(&header, &request) } else { request };
+        if client != ADMIN_CLIENT {
+            self.count_request(broker, (connection, token), &header, &request);
+        }
+        self.pending_requests
+            .insert(token, PendingRequest { client, connection, attempt, broker, header: header.clone() });
+        let outcome =
+            self.step_broker(broker, incarnation, Input::Request { token, connection, header, request }, label);
+        self.record_request_time(broker, connection);
+        outcome
+    }
+
+    /// A broker responds to a request.
+    pub(super) fn respond(&mut self, token: RequestToken, response: Response) {
+        let Some(pending) = self.pending_requests.remove(&token) else { return };
+        let PendingRequest { client, connection, attempt, broker, header } = pending;
+        self.count_response(broker, (connection, token), Some(&response));
+        let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
+        if self.links.consume_drop(broker, true, header.api.name()) {
+            self.with_wire(|ring, now| ring.record_dropped(key, now, "dropped"));
+            return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
+        }
+        let response = if self.has_codec { response_round_trip(&header, &response) } else { response };
+        let mut at = self.random_arrival();
+        if let Some(client) = self.clients.get(&client) {
+            if client.drops_responses {
+                self.with_wire(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
+                return;
+            }
+            at = at + client.delay;
+        }
+        let bytes = || frame_bytes(codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()));
+        let link = (broker, CLIENTS);
+        let at = if client == ADMIN_CLIENT { at } else { self.arrival_with_faults(link, at, bytes) };
+        let is_stopped = client != ADMIN_CLIENT && self.links.faults(link).is_stopped();
+        self.with_wire(|ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) });
+        let event = SimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
+        if client == ADMIN_CLIENT { self.schedule(at, event) } else { self.send_over_link(link, at, event) }
+    }
+
+    /// Drops the requests to a broker whose process has ended. Requests from outside learn it here, clients by `reset_clients`.
+    pub(super) fn drop_requests(&mut self, id: BrokerId) {
+        let dropped: Vec<RequestToken> =
+            self.pending_requests.iter().filter(|(_, pending)| pending.broker == id).map(|(token, _)| *token).collect();
+        for token in dropped {
+            let pending = self.pending_requests.remove(&token).expect("just seen");
+            if pending.client == ADMIN_CLIENT {
+                let (connection, attempt) = (pending.connection, pending.attempt);
+                self.schedule(
+                    self.now,
+                    SimEvent::Response { client: ADMIN_CLIENT, connection, attempt, response: None },
+                );
+            }
+        }
+    }
+
+    /// Resets the clients' connections to a process that ends.
+    pub(super) fn reset_clients(&mut self, id: BrokerId) {
+        let mut reset = Vec::new();
+        for client in self.clients.values() {
+            let here = client.connections.connections().filter(|(route, _)| route.broker == id);
+            reset.extend(here.map(|(_, connection)| (client.id(), connection.id)));
+        }
+        for (client, connection) in reset {
+            self.reset_connection(id, client, connection);
+        }
+    }
+
+    /// A broker closes a client's connection.
+    pub(super) fn close_connection(&mut self, connection: ConnectionId) {
+        let owner_of = |client: &SimClient| Some((client.id(), client.connections.key_of(connection)?.broker));
+        if let Some((client, broker)) = self.clients.values().find_map(owner_of) {
+            self.reset_connection(broker, client, connection);
+        }
+    }
+
+    fn reset_connection(&mut self, broker: BrokerId, client: SimClientId, connection: ConnectionId) {
+        let at = self.random_arrival();
+        let event = SimEvent::Response { client, connection, attempt: API_VERSIONS_CALL_ID, response: None };
+        self.send_over_link((broker, CLIENTS), at, event);
+    }
+
+    /// Sends a message between a broker and a client. On a stopped link it waits, as in a TCP connection.
+    fn send_over_link(&mut self, link: Link, at: Instant, event: SimEvent) {
+        if self.links.faults(link).is_stopped() {
+            self.stalled_messages.push((link, event));
+        } else {
+            self.schedule(at, event);
+        }
+    }
+
+    /// When a message arrives over a link with faults that would arrive at `alone` without them.
+    fn arrival_with_faults(&mut self, link: Link, alone: Instant, bytes: impl FnOnce() -> u64) -> Instant {
+        let bytes = if self.links.faults(link).bytes_per_s.is_some() { bytes() } else { 0 };
+        let late = self.links.arrival_time(link, bytes, self.now, &mut self.rng).since(self.now);
+        alone + late
+    }
+
+    /// Sends the messages that waited for a link, if it is open again.
+    pub fn release_stopped(&mut self, link: Link) {
+        if self.links.faults(link).is_stopped() {
+            return;
+        }
+        for (stopped, event) in std::mem::take(&mut self.stalled_messages) {
+            if stopped == link { self.schedule(self.now, event) } else { self.stalled_messages.push((stopped, event)) }
+        }
+    }
+
+    /// When a message between a client and a broker arrives.
+    fn random_arrival(&mut self) -> Instant {
+        Instant(self.now.0 + self.rng.range(20, 200) * 1_000)
+    }
+
+    /// A response arrives, or the end of a connection.
+    pub(super) fn deliver_response(
+        &mut self,
+        id: SimClientId,
+        connection: ConnectionId,
+        attempt: u64,
+        response: Option<Box<Response>>,
+    ) {
+        let key = MessageKey::Client(connection, attempt, MessageRole::Response);
+        self.with_wire(|ring, now| ring.record_delivered(key, now));
+        if id == ADMIN_CLIENT {
+            self.admin_responses.insert(attempt, response.map(|response| *response));
+            return;
+        }
+        let Some(mut client) = self.clients.remove(&id) else { return };
+        // Messages on a connection that the client has closed are ignored.
+        if let Some(route) = client.connections.key_of(connection) {
+            match response {
+                None => self.connection_lost(&mut client, route, "connection reset"),
+                Some(response) if attempt == API_VERSIONS_CALL_ID => {
+                    for call in client.connections.on_api_versions(route, &response) {
+                        self.transmit_call(&mut client, route, call);
+                    }
+                }
+                Some(response) => {
+                    let now = self.now;
+                    for (call, response) in client.connections.on_response(route, attempt, response) {
+                        if let Some(inner) = client.client_mut(now) {
+                            inner.on_result(now.as_millis(), call, RequestResult::Response(response));
+                        }
+                    }
+                }
+            }
+            self.poll_client(&mut client);
+        }
+        self.clients.insert(id, client);
+    }
+
+    /// A client's timer.
+    pub(super) fn on_client_timer(&mut self, id: SimClientId) {
+        let now = self.now;
+        let Some(client) = self.clients.get_mut(&id).filter(|client| client.planned_wake == Some(now)) else { return };
+        client.planned_wake = None;
+        self.poll_client_by_id(id);
+    }
+
+    /// A client's turn.
+    pub(super) fn poll_client_by_id(&mut self, id: SimClientId) {
+        let Some(mut client) = self.clients.remove(&id) else { return };
+        self.poll_client(&mut client);
+        self.clients.insert(id, client);
+    }
+
+    fn poll_client(&mut self, client: &mut SimClient) {
+        let (now, id) = (self.now, client.id());
+        while let Some(route) = client.connections.timed_out(now) {
+            self.connection_lost(client, route, "no answer in time");
+        }
+        let is_quiet = self.clients.values().all(|other| other.is_quiet(now));
+        let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.is_quiet(now));
+        let ledger = if client.as_command().is_some() { &mut self.commanded_ledger } else { &mut self.ledger };
+        let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
+        client.prepare(&cx);
+        let output = client.client_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
+        let trace = &mut self.trace;
+        client.collect_results(&mut cx, &mut |line| trace.add_line(now, format_args!("client {} {line}", id.0)));
+        if let Some(pause) = client.take_stall() {
+            client.is_paused = true;
+            self.schedule(now + pause, SimEvent::ClientResume { client: id });
+        }
+        client.connections.add_addresses(output.addresses);
+        let mut has_failed = false;
+        for call in output.requests {
+            has_failed |= !self.dispatch(client, call);
+        }
+        // Unsent requests keep the connections open, also those without a response.
+        if client.client_mut(now).is_none() && !client.connections.has_queued() {
+            self.close_client_connections(client);
+        }
+        let requested_wake = output.wake_at_ms.map(|at_ms| Instant::from_millis(at_ms.max(now.as_millis() + 1)));
+        let again = has_failed.then(|| now.plus_millis(1));
+        let wakes =
+            [requested_wake, again, client.connections.next_deadline(), client.next_wake().filter(|at| *at > now)];
+        self.schedule_client_wake(client, wakes.into_iter().flatten().min());
+    }
+
+    fn schedule_client_wake(&mut self, client: &mut SimClient, at: Option<Instant>) {
+        let Some(at) = at.filter(|at| client.planned_wake.is_none_or(|planned| *at < planned)) else { return };
+        client.planned_wake = Some(at);
+        self.schedule(at, SimEvent::ClientWake { client: client.id() });
+    }
+
+    /// Sends a call, or lets it wait for its connection. Returns false if it has failed at once.
+    fn dispatch(&mut self, client: &mut SimClient, call: OutgoingRequest) -> bool {
+        let now = self.now;
+        let route = client
+            .connections
+            .route(call.to, client.is_producer_call(call.id))
+            .filter(|route| self.nodes.contains_key(&route.broker));
+        let Some(route) = route else {
+            if let Some(inner) = client.client_mut(now) {
+                inner.on_result(now.as_millis(), call.id, RequestResult::Failed("the address is not known".to_owned()));
+            }
+            return false;
+        };
+        if client.connections.connection(route).is_none() {
+            if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
+                if let Some(inner) = client.client_mut(now) {
+                    let reason = format!("broker {}: its certificate has expired", route.broker);
+                    inner.on_result(now.as_millis(), call.id, RequestResult::Failed(reason));
+                }
+                return false;
+            }
+            self.connections += 1;
+            let connection = SimConnection::new(ConnectionId(self.connections), self.nodes[&route.broker].incarnation);
+            let id = connection.id;
+            client.connections.open(route, connection);
+            if let Some(held_ms) = self.connection_throttle_ms(route.broker) {
+                let (client, attempt) = (client.id(), API_VERSIONS_CALL_ID);
+                let closed = SimEvent::Response { client, connection: id, attempt, response: None };
+                self.schedule(now.plus_millis(held_ms), closed);
+            } else {
+                let request = Request::ApiVersions(ApiVersionsRequest::default());
+                self.send_request(client, route, API_VERSIONS_CALL_ID, API_VERSIONS_VERSION, request);
+            }
+        }
+        if client.connections.enqueue(now, route, &call) {
+            return self.transmit_call(client, route, call);
+        }
+        true
+    }
+
+    /// Sends a call in the version that both sides support; false if there is none.
+    fn transmit_call(&mut self, client: &mut SimClient, route: ConnectionKey, call: OutgoingRequest) -> bool {
+        let api: ApiKey = call.request.api();
+        let version = client.connections.connection(route).and_then(|connection| connection.usable_version(api));
+        let Some(version) = version else {
+            client.connections.cancel(route, call.id);
+            let now = self.now;
+            if let Some(inner) = client.client_mut(now) {
+                inner.on_result(
+                    now.as_millis(),
+                    call.id,
+                    RequestResult::Failed(format!("{} is not served", api.name())),
+                );
+            }
+            return false;
+        };
+        self.send_request(client, route, call.id, version, call.request);
+        true
+    }
+
+    fn send_request(
+        &mut self,
+        client: &mut SimClient,
+        route: ConnectionKey,
+        attempt: u64,
+        version: i16,
+        request: Request,
+    ) {
+        let link = (CLIENTS, route.broker);
+        let header =
+            RequestHeader { api: request.api(), version, correlation_id: 0, client_id: None, client_host: None };
+        let bytes = || frame_bytes(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()));
+        let is_end = matches!(request, Request::EndTxn(_)) && self.late_ends_one_in > 0;
+        let is_late = is_end && self.rng.chance(1, self.late_ends_one_in);
+        let late_ms = if is_late { self.rng.range(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
+        let alone = self.random_arrival().plus_millis(late_ms) + client.delay;
+        let alone = self.arrival_with_faults(link, alone, bytes);
+        let id = client.id();
+        let connection = client.connections.connection(route).expect("a connection that was opened");
+        let (at, incarnation) = (connection.next_arrival(alone), connection.incarnation);
+        let sent = InFlightRequest {
+            client: id,
+            connection: connection.id,
+            broker: route.broker,
+            incarnation,
+            attempt,
+            version,
+            request,
+        };
+        let arrives = Some(at).filter(|_| !self.links.faults(link).is_stopped());
+        self.record_request_sent(client.client_id(), &sent, arrives);
+        self.send_over_link(link, at, SimEvent::Request(Box::new(sent)));
+    }
+
+    /// Closes a connection: every call on it fails.
+    fn connection_lost(&mut self, client: &mut SimClient, route: ConnectionKey, reason: &str) {
+        let now = self.now;
+        let Some((mut connection, calls)) = client.connections.close(route) else { return };
+        if !calls.is_empty() {
+            self.record_client_failure(client.id());
+        }
+        for call in calls {
+            if let Some(inner) = client.client_mut(now) {
+                inner.on_result(now.as_millis(), call, RequestResult::Failed(reason.to_owned()));
+            }
+        }
+        // The broker notices it after all earlier messages.
+        let at = connection.next_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
+        let (incarnation, connection) = (connection.incarnation, connection.id);
+        self.send_over_link(
+            (CLIENTS, route.broker),
+            at,
+            SimEvent::Disconnected { broker: route.broker, incarnation, connection },
+        );
+    }
+
+    /// Notes that a client has to retry: many at once are a storm.
+    fn record_client_failure(&mut self, client: SimClientId) {
+        let now = self.now;
+        self.recent_failures.retain(|(at, other)| now.since(*at) < STORM_WINDOW && *other != client);
+        self.recent_failures.push((now, client));
+        if self.recent_failures.len() < STORM_CLIENTS_MIN {
+            return;
+        }
+        // A storm that continues counts once.
+        if self.storm_at.is_none_or(|at| now.since(at) >= STORM_GAP) {
+            *self.counts.entry("retry storms").or_default() += 1;
+        }
+        self.storm_at = Some(now);
+    }
+
+    fn close_client_connections(&mut self, client: &mut SimClient) {
+        let open: Vec<ConnectionKey> = client.connections.connections().map(|(route, _)| route).collect();
+        for route in open {
+            self.connection_lost(client, route, "the client has ended");
+        }
+    }
+
+    /// Sends a broker a request from outside. [`World::take_admin_response`] returns the response.
+    pub fn send_admin_request(&mut self, broker: BrokerId, request: Request) -> u64 {
+        self.last_admin_request += 1;
+        let version = newest_version(request.api());
+        let (at, incarnation) =
+            (Instant(self.now.0 + ADMIN_DELAY_NS), self.nodes.get(&broker).map_or(0, |node| node.incarnation));
+        let (connection, attempt) = (ADMIN_CONNECTION, self.last_admin_request);
+        let sent = InFlightRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
+        self.record_request_sent(None, &sent, Some(at));
+        self.schedule(at, SimEvent::Request(Box::new(sent)));
+        attempt
+    }
+
+    /// The response to [`World::send_admin_request`]; `Some(None)` if the connection was closed instead.
+    pub fn take_admin_response(&mut self, request_id: u64) -> Option<Option<Response>> {
+        self.admin_responses.remove(&request_id)
+    }
+}
+
+/// How many bytes a frame has; 0 if it cannot be encoded.
+fn frame_bytes<E>(length: Result<usize, E>) -> u64 {
+    length.ok().and_then(|length| u64::try_from(length).ok()).unwrap_or_default()
+}
+
+/// A request after it was encoded and decoded.
+fn request_round_trip(header: &RequestHeader, request: &Request) -> Request {
+    let frame = codec::encode_request(header, request).expect("our own clients ask what can be written");
+    codec::decode_request(frame.to_bytes().slice(4..)).expect("what was written can be read").1
+}
+
+/// A response after it was encoded and decoded.
+fn response_round_trip(header: &RequestHeader, response: &Response) -> Response {
+    let frame = codec::encode_response(header, response).expect("a handler answers what its version can carry");
+    let frame = frame.to_bytes().slice(4..);
+    codec::decode_response(header.api, header.version, frame).expect("what was written can be read").1
+}

@@ -1,0 +1,752 @@
+//! The simulated disk of a broker: an image in memory that has every write at once, and a second one with what a power failure would leave.
+//!
+//! A write has three stages: visible (in the first image), persisted (survives a kill) and synced (survives a power failure). A crash rebuilds the
+//! first image from the second one and a prefix of the later writes. The prefix contains at least everything that was persisted (after a kill) or
+//! synced (after a power failure). The write after the prefix may be incomplete: recovery finds an invalid record, and ends the log before it.
+//! With several log directories each has a prefix of its own.
+//!
+//! Not here: the reaction of a broker to a failing disk (`world`), and the time when a disk fails (`faults/disks`).
+
+mod damage;
+
+use crate::sim::world::chunked_list::ChunkedList;
+use bytes::Bytes;
+use kafkarium_engine::io::{DIR_META_PREFIX, LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use kafkarium_engine::mutant::Mutant;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::replica::moves::{current_logs, future_marker_key, parse_future_marker};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{LogDir, LogId, PartitionId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+pub use damage::DamageKind;
+
+/// One log of an image.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DiskLog {
+    pub partition: PartitionId,
+    /// The topic's name.
+    pub topic: String,
+    /// The first offset.
+    pub start_offset: i64,
+    /// The offset after the last record.
+    pub end_offset: i64,
+    /// The batches, in order.
+    pub batches: ChunkedList<Batch>,
+}
+
+impl DiskLog {
+    /// The place of the batch that holds an offset, or of the first after it.
+    pub fn position(&self, offset: i64) -> usize {
+        self.batches.partition_point(|batch| batch.header.last_offset() < offset)
+    }
+
+    /// The batch that holds an offset and all after it.
+    pub fn batches_from(&self, offset: i64) -> impl DoubleEndedIterator<Item = &Batch> {
+        self.batches.iter_from(self.position(offset))
+    }
+}
+
+/// Logs and named values at one moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DiskImage {
+    logs: BTreeMap<LogId, Arc<DiskLog>>,
+    /// The log of each partition.
+    partitions: BTreeMap<PartitionId, LogId>,
+    meta: BTreeMap<String, Bytes>,
+}
+
+impl DiskImage {
+    fn log_mut(&mut self, log: LogId) -> &mut DiskLog {
+        Arc::make_mut(self.logs.get_mut(&log).expect("an operation names a log that exists"))
+    }
+
+    /// Takes a log from another image, or removes it if there is none.
+    fn copy_log_from(&mut self, log: LogId, from: &DiskImage) {
+        match from.logs.get(&log) {
+            Some(found) => self.insert_log(log, Arc::clone(found)),
+            None => self.remove_log(log),
+        }
+    }
+
+    fn insert_log(&mut self, id: LogId, log: Arc<DiskLog>) {
+        if !self.is_future(id) {
+            self.partitions.insert(log.partition, id);
+        }
+        self.logs.insert(id, log);
+    }
+
+    /// Whether a log is about to replace another, in another directory.
+    fn is_future(&self, id: LogId) -> bool {
+        let has_marks = self
+            .meta
+            .range(DIR_META_PREFIX.to_owned()..)
+            .next()
+            .is_some_and(|(key, _)| key.starts_with(DIR_META_PREFIX));
+        has_marks && self.meta.contains_key(&future_marker_key(id))
+    }
+
+    fn remove_log(&mut self, id: LogId) {
+        if let Some(log) = self.logs.remove(&id)
+            && self.partitions.get(&log.partition) == Some(&id)
+        {
+            self.partitions.remove(&log.partition);
+        }
+    }
+
+    fn apply(&mut self, op: &StorageOp) {
+        match op {
+            StorageOp::CreateLog { log, partition, topic } => {
+                let (partition, topic) = (*partition, topic.clone());
+                let empty =
+                    DiskLog { partition, topic, start_offset: 0, end_offset: 0, batches: ChunkedList::default() };
+                assert!(!self.logs.contains_key(log), "a log id is used once");
+                self.insert_log(*log, Arc::new(empty));
+            }
+            StorageOp::DeleteLog { log } => {
+                self.remove_log(*log);
+                let prefix = format!("log/{}/", log.0);
+                self.meta.retain(|key, _| !key.starts_with(&prefix));
+            }
+            StorageOp::Append { log, batch } => {
+                let log = self.log_mut(*log);
+                assert!(batch.header.base_offset >= log.end_offset, "offsets never go back");
+                log.end_offset = batch.header.next_offset();
+                log.batches.push(batch.clone());
+            }
+            StorageOp::Truncate { log, end_offset } => {
+                let log = self.log_mut(*log);
+                let keep = log.position(*end_offset);
+                log.batches.truncate(keep);
+                log.end_offset = *end_offset;
+                log.start_offset = log.start_offset.min(*end_offset);
+            }
+            StorageOp::Trim { log, start_offset } => {
+                let log = self.log_mut(*log);
+                log.start_offset = log.start_offset.max(*start_offset);
+                log.end_offset = log.end_offset.max(*start_offset);
+                let removed = log.position(*start_offset);
+                log.batches.remove_first(removed);
+            }
+            StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
+                let log = self.log_mut(*log);
+                let range = log.position(*first_offset)..log.position(*end_offset);
+                log.batches.splice(range, batches.iter().cloned());
+            }
+            StorageOp::Reset { log, offset } => {
+                let log = self.log_mut(*log);
+                log.batches.clear();
+                log.start_offset = *offset;
+                log.end_offset = *offset;
+            }
+            StorageOp::PutMeta { key, value } => {
+                self.meta.insert(key.clone(), value.clone());
+            }
+            StorageOp::DeleteMeta { key } => {
+                self.meta.remove(key);
+                // The log becomes the current one, unless the mark is removed after it.
+                if let Some(id) = parse_future_marker(key)
+                    && let Some(log) = self.logs.get(&id)
+                {
+                    self.partitions.insert(log.partition, id);
+                }
+            }
+        }
+    }
+}
+
+/// How many steps can wait for the disk before the store asks the broker to hold back writes.
+const UNPERSISTED_STEPS_MAX: u64 = 20;
+
+/// Why a disk refuses, until it is healed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DiskFailure {
+    /// No space left: every write is refused.
+    Full,
+    /// Every read and write is refused.
+    Failing,
+}
+
+impl fmt::Display for DiskFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            DiskFailure::Full => "no space left on the disk",
+            DiskFailure::Failing => "the disk fails",
+        })
+    }
+}
+
+/// What a crash left behind.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct CrashOutcome {
+    /// How many writes are lost.
+    pub lost: usize,
+}
+
+/// A data batch at the end of the synced image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct LastSynced {
+    log: LogId,
+    base_offset: i64,
+}
+
+/// The simulated disk of a broker, which keeps visible, persisted and synced writes apart.
+#[derive(Debug, Clone, Default)]
+pub struct SimDisk {
+    /// Whether the write after those that survive a crash is incomplete.
+    pub has_torn_writes: bool,
+    /// How many log directories there are.
+    dirs: u8,
+    fault: Option<DiskFailure>,
+    /// Damaged batches, by log and first offset.
+    corrupt: BTreeSet<(LogId, i64)>,
+    live: DiskImage,
+    synced: DiskImage,
+    /// Writes that are not synced yet, each with its step.
+    unsynced: VecDeque<(u64, StorageOp)>,
+    /// Every step up to here is persisted.
+    persisted: u64,
+    /// The step that is being written.
+    current: u64,
+    was_clean: bool,
+    /// Partitions that were compacted.
+    rewritten: BTreeSet<PartitionId>,
+    /// The incomplete write that a crash left.
+    torn: Option<StorageOp>,
+    /// The last write that was synced, if it was a batch of data.
+    last_synced: Option<LastSynced>,
+    /// The votes of the quorum before the last that were written.
+    older_votes: Option<Bytes>,
+    /// A planted bug.
+    pub mutant: Option<Mutant>,
+}
+
+impl SimDisk {
+    /// An empty disk.
+    pub fn new() -> SimDisk {
+        SimDisk { current: 1, has_torn_writes: true, dirs: 1, ..SimDisk::default() }
+    }
+
+    /// Divides the empty disk into log directories.
+    pub fn set_dirs(&mut self, dirs: u8) {
+        self.dirs = dirs;
+    }
+
+    /// The step `seq` has ended: later writes belong to the next one.
+    pub fn end_step(&mut self, seq: u64) {
+        assert_eq!(seq, self.current, "steps are persisted one after another");
+        self.current = seq + 1;
+    }
+
+    /// Everything up to a step is in the operating system's cache: it survives a kill.
+    pub fn persist(&mut self, seq: u64) {
+        self.persisted = self.persisted.max(seq);
+    }
+
+    /// Everything up to a step is synced: it survives a power loss.
+    pub fn sync(&mut self, seq: u64) {
+        self.persist(seq);
+        while self.unsynced.front().is_some_and(|(step, _)| *step <= seq) {
+            let (_, op) = self.unsynced.pop_front().expect("just seen");
+            self.synced.apply(&op);
+            self.last_synced = match op {
+                StorageOp::Append { log, batch } if log != LogId::METADATA => {
+                    Some(LastSynced { log, base_offset: batch.header.base_offset })
+                }
+                _ => None,
+            };
+        }
+    }
+
+    /// Syncs the log directories that a step wrote to.
+    fn sync_written(&mut self, seq: u64) {
+        let of_step = self.unsynced.iter().filter(|(step, _)| *step == seq);
+        let written: BTreeSet<Option<LogDir>> = of_step.map(|(_, op)| op.dir()).collect();
+        // Notes about losses are in every directory.
+        if self.dirs == 1 || self.unsynced.iter().any(|(_, op)| op.dir().is_none()) {
+            return self.sync(seq);
+        }
+        self.persist(seq);
+        let (due, left) = std::mem::take(&mut self.unsynced)
+            .into_iter()
+            .partition(|(step, op)| *step <= seq && written.contains(&op.dir()));
+        self.unsynced = due;
+        self.sync(seq);
+        self.unsynced = left;
+    }
+
+    /// The disk has finished a step.
+    ///
+    /// # Errors
+    /// Why it refuses the writes of the step.
+    pub fn finish_step(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailure> {
+        match self.fault {
+            Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_batches(seq),
+            Some(fault) => return Err(fault),
+            None if is_synced && self.has_mutant(Mutant::SyncNotAwaited) => {
+                self.sync(seq.saturating_sub(1));
+                self.persist(seq);
+            }
+            None if is_synced => self.sync_written(seq),
+            None => self.persist(seq),
+        }
+        Ok(())
+    }
+
+    /// For the mutant that ignores write errors: removes the batches of a step.
+    fn drop_batches(&mut self, seq: u64) {
+        let persisted = self.persisted;
+        let is_refused = |step: u64, op: &StorageOp| {
+            step > persisted && step <= seq && matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA)
+        };
+        self.unsynced.retain(|(step, op)| !is_refused(*step, op));
+        self.persist(seq);
+    }
+
+    fn has_mutant(&self, mutant: Mutant) -> bool {
+        self.mutant == Some(mutant)
+    }
+
+    /// Syncs what is persisted: what a store does each second.
+    pub fn flush(&mut self) {
+        if self.fault.is_none() {
+            self.sync(self.persisted);
+        }
+    }
+
+    /// Whether a power loss can remove data records, or restore removed ones.
+    pub fn has_unsynced_data(&self) -> bool {
+        let is_of_data = |op: &StorageOp| {
+            op.log().is_some_and(|log| log != LogId::METADATA) && !matches!(op, StorageOp::CreateLog { .. })
+        };
+        self.unsynced.iter().any(|(_, op)| is_of_data(op))
+    }
+
+    /// The process ends: persisted writes stay, and a random prefix of the others.
+    pub fn kill(&mut self, rng: &mut Prng) -> CrashOutcome {
+        let persisted = self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
+        self.crash(persisted, rng)
+    }
+
+    /// The machine loses power: synced writes stay, and a random prefix of the others.
+    pub fn power_loss(&mut self, rng: &mut Prng) -> CrashOutcome {
+        self.crash(0, rng)
+    }
+
+    fn crash(&mut self, surviving_min: usize, rng: &mut Prng) -> CrashOutcome {
+        let before = self.unsynced.len();
+        let loose = u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
+        let extra = usize::try_from(rng.range(0, loose)).expect("at most a length");
+        let mut removed = match self.dirs {
+            1 => self.unsynced.split_off(surviving_min + extra),
+            _ => self.split_by_dir(surviving_min, extra, rng),
+        };
+        let lost = before - self.unsynced.len();
+        let mut changed: BTreeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log()).collect();
+        self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
+        if self.has_mutant(Mutant::ReplayPastTornRecord) {
+            self.skip_torn(surviving_min);
+        }
+        if self.mutant.is_some() {
+            // A planted bug may have removed writes.
+            changed.extend(self.live.logs.keys());
+        }
+        self.rebuild(&changed);
+        if self.dirs > 1 {
+            let current = current_logs(self);
+            self.live.partitions = current.into_iter().map(|info| (info.partition, info.log)).collect();
+        }
+        // The broker counts its steps from 1 again. What survived the crash counts as persisted.
+        for (step, _) in &mut self.unsynced {
+            *step = 0;
+        }
+        (self.current, self.persisted, self.was_clean) = (1, 0, false);
+        CrashOutcome { lost }
+    }
+
+    /// Removes the writes that a crash loses: in the first directory all after `least + extra`, in each other one all after a random one.
+    fn split_by_dir(&mut self, least: usize, extra: usize, rng: &mut Prng) -> VecDeque<(u64, StorageOp)> {
+        let loose = (self.unsynced.len() - least) as u64;
+        let random = (1..self.dirs).map(|_| least + usize::try_from(rng.range(0, loose)).expect("at most a length"));
+        let ends: Vec<usize> = std::iter::once(least + extra).chain(random.collect::<Vec<_>>()).collect();
+        let end_of = |op: &StorageOp| match op.dir() {
+            Some(dir) => ends.get(dir.index()).copied(),
+            // A note is there while any directory has it.
+            None if matches!(op, StorageOp::PutMeta { .. }) => ends.iter().copied().max(),
+            None => ends.iter().copied().min(),
+        };
+        let all = std::mem::take(&mut self.unsynced).into_iter().enumerate();
+        let (surviving, removed): (Vec<_>, Vec<_>) =
+            all.partition(|(at, (_, op))| end_of(op).is_some_and(|end| *at < end));
+        self.unsynced = surviving.into_iter().map(|(_, write)| write).collect();
+        removed.into_iter().map(|(_, write)| write).collect()
+    }
+
+    /// Rebuilds the live image: the named values, and the logs that have lost writes. The other logs stay, so that long
+    /// ones are not copied.
+    fn rebuild(&mut self, changed: &BTreeSet<LogId>) {
+        self.live.meta.clone_from(&self.synced.meta);
+        for log in changed {
+            self.live.copy_log_from(*log, &self.synced);
+        }
+        for (_, op) in &self.unsynced {
+            // The deletion of a log also deletes named values.
+            let is_due = op.log().is_none_or(|log| changed.contains(&log));
+            if is_due || matches!(op, StorageOp::DeleteLog { .. }) {
+                self.live.apply(op);
+            }
+        }
+    }
+
+    /// Recovers as a start does: truncates the log before an incomplete write. Returns whether there was one.
+    pub fn recover(&mut self) -> bool {
+        let Some(torn) = self.torn.take() else { return false };
+        if let StorageOp::Append { log, batch } = torn
+            && self.has_mutant(Mutant::TornTailKept)
+            && log != LogId::METADATA
+        {
+            let op = StorageOp::Append { log, batch: batch.without_records() };
+            self.live.apply(&op);
+            self.unsynced.push_back((0, op));
+        }
+        true
+    }
+
+    /// Damages the last write that survived a crash: a start truncates the log before it. Returns whether it was
+    /// synced; `None` if it is no data batch: only those are on other replicas too.
+    pub fn damage_tail(&mut self) -> Option<bool> {
+        let was_synced = self.unsynced.is_empty();
+        let last = match self.unsynced.back() {
+            Some((_, StorageOp::Append { log, batch })) if *log != LogId::METADATA => {
+                LastSynced { log: *log, base_offset: batch.header.base_offset }
+            }
+            Some(_) => return None,
+            None => self.last_synced.take()?,
+        };
+        let op = StorageOp::Truncate { log: last.log, end_offset: last.base_offset };
+        if self.unsynced.pop_back().is_none() {
+            self.synced.apply(&op);
+        }
+        self.live.apply(&op);
+        self.torn = None;
+        Some(was_synced)
+    }
+
+    /// Partitions that were compacted.
+    pub fn rewritten(&self) -> impl Iterator<Item = PartitionId> {
+        self.rewritten.iter().copied()
+    }
+
+    /// Why the disk refuses, if it does.
+    pub fn fault(&self) -> Option<DiskFailure> {
+        self.fault
+    }
+
+    /// Lets the disk refuse from now on, or heals it.
+    pub fn set_fault(&mut self, fault: Option<DiskFailure>) {
+        self.fault = fault;
+    }
+
+    /// Removes the first batch that was not safe, but not what follows it.
+    fn skip_torn(&mut self, from: usize) {
+        let is_batch =
+            |(_, op): &(u64, StorageOp)| matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA);
+        if let Some(at) = self.unsynced.iter().skip(from).position(is_batch) {
+            self.unsynced.remove(from + at);
+        }
+    }
+
+    /// Up to which step everything survives a kill.
+    pub fn persisted(&self) -> u64 {
+        self.persisted
+    }
+
+    /// The last step that has ended.
+    pub fn last_step(&self) -> u64 {
+        self.current - 1
+    }
+
+    /// A clean stop: everything is synced, and the disk is marked as clean.
+    pub fn close(&mut self) {
+        self.sync(u64::MAX);
+        (self.current, self.persisted, self.was_clean) = (1, 0, true);
+    }
+
+    /// Replaces the disk with an empty one.
+    pub fn wipe(&mut self) {
+        *self =
+            SimDisk { mutant: self.mutant, has_torn_writes: self.has_torn_writes, dirs: self.dirs, ..SimDisk::new() };
+    }
+
+    /// Flips a byte of the batch of a partition that holds an offset, or of its last one. False if there is none.
+    pub fn corrupt_batch(&mut self, partition: PartitionId, offset: Option<i64>) -> bool {
+        let Some(id) = self.live.partitions.get(&partition) else { return false };
+        let log = &self.live.logs[id];
+        let index = offset.map_or(log.batches.len().saturating_sub(1), |offset| log.position(offset));
+        let Some(batch) = log.batches.get(index) else { return false };
+        self.corrupt.insert((*id, batch.header.base_offset))
+    }
+
+    fn check_fault(&self, log: LogId) -> Result<(), ReadError> {
+        match self.fault {
+            Some(fault @ DiskFailure::Failing) => Err(ReadError::disk_failure(log, fault.to_string())),
+            Some(DiskFailure::Full) | None => Ok(()),
+        }
+    }
+
+    fn check_batch(&self, log: LogId, batch: &Batch) -> Result<(), ReadError> {
+        let offset = batch.header.base_offset;
+        if self.corrupt.contains(&(log, offset)) {
+            let reason = format!("the batch at {offset} does not have its checksum");
+            let damaged = Some(self.damaged_range(log, offset));
+            return Err(ReadError { log, reason, damaged });
+        }
+        Ok(())
+    }
+
+    /// The broker has read the clean mark: from now on a crash is unclean.
+    pub fn mark_opened(&mut self) {
+        self.was_clean = false;
+    }
+
+    /// The log of a partition, if this disk has one.
+    pub fn log_of(&self, partition: PartitionId) -> Option<&DiskLog> {
+        self.log(*self.live.partitions.get(&partition)?)
+    }
+
+    pub fn log(&self, log: LogId) -> Option<&DiskLog> {
+        self.live.logs.get(&log).map(Arc::as_ref)
+    }
+}
+
+impl LogRead for SimDisk {
+    fn logs(&self) -> Vec<LogInfo> {
+        let info = |(log, data): (&LogId, &Arc<DiskLog>)| LogInfo {
+            log: *log,
+            partition: data.partition,
+            topic: data.topic.clone(),
+            start_offset: data.start_offset,
+            end_offset: data.end_offset,
+        };
+        self.live.logs.iter().map(info).collect()
+    }
+
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+        self.check_fault(log)?;
+        let Some(data) = self.log(log) else { return Err(ReadError::disk_failure(log, "no such log".to_owned())) };
+        let mut found: Vec<Batch> = Vec::new();
+        let mut size = 0;
+        for batch in data.batches_from(from) {
+            size += batch.size();
+            if !found.is_empty() && size > max_bytes {
+                break;
+            }
+            match self.check_batch(log, batch) {
+                Ok(()) => found.push(batch.clone()),
+                Err(_) if !found.is_empty() => break,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(found)
+    }
+
+    fn scan(
+        &self,
+        log: LogId,
+        from: i64,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<(), ReadError> {
+        self.check_fault(log)?;
+        let Some(data) = self.log(log) else { return Err(ReadError::disk_failure(log, "no such log".to_owned())) };
+        for batch in data.batches_from(from) {
+            // Some damaged headers cannot be read either.
+            if batch.header.crc.is_multiple_of(2) {
+                self.check_batch(log, batch)?;
+            }
+            if visit(&batch.header).is_break() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn meta(&self, key: &str) -> Option<Bytes> {
+        self.live.meta.get(key).cloned()
+    }
+
+    fn meta_keys(&self, prefix: &str) -> Vec<String> {
+        let from = self.live.meta.range(prefix.to_owned()..);
+        from.map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
+    }
+
+    fn has_capacity(&self) -> bool {
+        self.current - 1 <= self.persisted + UNPERSISTED_STEPS_MAX
+    }
+
+    fn was_clean(&self) -> bool {
+        self.was_clean
+    }
+}
+
+impl LogStore for SimDisk {
+    fn write(&mut self, op: StorageOp) {
+        if let StorageOp::Append { log, batch } = &op {
+            self.corrupt.remove(&(*log, batch.header.base_offset));
+        }
+        if let StorageOp::Rewrite { log, first_offset, end_offset, .. } = &op {
+            self.corrupt.retain(|(of, offset)| of != log || !(*first_offset..*end_offset).contains(offset));
+            self.rewritten.extend(self.live.logs.get(log).map(|log| log.partition));
+        }
+        if let StorageOp::Truncate { log, end_offset: cut } | StorageOp::Reset { log, offset: cut } = &op {
+            let is_reset = matches!(op, StorageOp::Reset { .. });
+            self.corrupt.retain(|(of, offset)| of != log || (!is_reset && offset < cut));
+        }
+        self.save_older_votes(&op);
+        self.live.apply(&op);
+        self.unsynced.push_back((self.current, op));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::ids::TopicId;
+    use kafkarium_protocol::records::BatchBuilder;
+
+    const LOG: LogId = LogId(9);
+
+    fn put(disk: &mut SimDisk, key: &str, seq: u64) {
+        disk.write(StorageOp::PutMeta { key: key.to_owned(), value: Bytes::from_static(b"1") });
+        disk.end_step(seq);
+    }
+
+    #[test]
+    fn a_kill_keeps_what_was_persisted_and_power_loss_what_was_synced() {
+        let mut survived = [0, 0];
+        for seed in 0..50 {
+            let mut disk = SimDisk::new();
+            put(&mut disk, "synced", 1);
+            disk.sync(1);
+            put(&mut disk, "persisted", 2);
+            disk.persist(2);
+            put(&mut disk, "visible", 3);
+            let mut killed = disk.clone();
+            killed.kill(&mut Prng::new(seed));
+            assert!(killed.meta("synced").is_some() && killed.meta("persisted").is_some());
+            survived[0] += usize::from(killed.meta("visible").is_some());
+            disk.power_loss(&mut Prng::new(seed));
+            assert!(disk.meta("synced").is_some());
+            assert!(disk.meta("persisted").is_some() || disk.meta("visible").is_none(), "a prefix survives");
+            survived[1] += usize::from(disk.meta("persisted").is_some());
+        }
+        assert!(survived.iter().all(|count| (1..50).contains(count)), "sometimes more survives: {survived:?}");
+    }
+
+    fn batch(offset: i64) -> Batch {
+        let mut builder = BatchBuilder::new();
+        builder.push(0, Some(b"key"), Some(b"value"), &[]);
+        builder.build().expect("a batch").with_offset_and_epoch(offset, 0)
+    }
+
+    /// A disk with a log of one synced batch and so many that are not.
+    fn with_batches(unsynced: i64) -> SimDisk {
+        let mut disk = SimDisk::new();
+        let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), 0);
+        disk.write(StorageOp::CreateLog { log: LOG, partition, topic: "orders".to_owned() });
+        disk.write(StorageOp::Append { log: LOG, batch: batch(0) });
+        disk.end_step(1);
+        disk.sync(1);
+        for offset in 1..=unsynced {
+            disk.write(StorageOp::Append { log: LOG, batch: batch(offset) });
+        }
+        disk
+    }
+
+    #[test]
+    fn after_a_crash_the_image_is_the_synced_one_plus_the_surviving_writes() {
+        let mut outcomes = BTreeSet::new();
+        for seed in 0..200 {
+            let mut rng = Prng::new(seed);
+            let mut disk = with_batches(0);
+            let other = LogId(10);
+            let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(8)), 0);
+            disk.write(StorageOp::CreateLog { log: other, partition, topic: "payments".to_owned() });
+            for offset in 0..6 {
+                let log = if rng.chance(1, 2) { LOG } else { other };
+                let at = disk.log(log).map_or(0, |log| log.end_offset);
+                match rng.range(0, 5) {
+                    0 => disk.write(StorageOp::Truncate { log, end_offset: (at - 1).max(0) }),
+                    1 => disk.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::new() }),
+                    2 if offset == 5 => disk.write(StorageOp::DeleteLog { log }),
+                    _ => disk.write(StorageOp::Append { log, batch: batch(at) }),
+                }
+            }
+            disk.end_step(2);
+            if rng.chance(1, 2) {
+                disk.persist(2);
+                disk.kill(&mut rng);
+            } else {
+                disk.power_loss(&mut rng);
+            }
+            let mut expected = disk.synced.clone();
+            disk.unsynced.iter().for_each(|(_, op)| expected.apply(op));
+            assert_eq!(disk.live, expected, "seed {seed}");
+            outcomes.insert(disk.unsynced.len());
+        }
+        assert!(outcomes.len() > 4, "more or less survives: {outcomes:?}");
+    }
+
+    fn end_offset(disk: &SimDisk) -> i64 {
+        disk.log(LOG).expect("the log").end_offset
+    }
+
+    #[test]
+    fn a_start_ends_before_a_torn_batch_and_a_planted_bug_counts_it() {
+        let mut torn = 0;
+        for seed in 0..20 {
+            let mut disk = with_batches(3);
+            let lost = disk.power_loss(&mut Prng::new(seed)).lost;
+            let mut other = disk.clone();
+            other.mutant = Some(Mutant::TornTailKept);
+            let before = end_offset(&disk);
+            assert_eq!(disk.recover(), lost > 0, "what is cut within a write is torn");
+            assert_eq!((end_offset(&disk), disk.recover()), (before, false), "once");
+            other.recover();
+            torn += usize::from(lost > 0);
+            assert_eq!(end_offset(&other), before + i64::from(lost > 0));
+        }
+        assert!(torn > 0);
+    }
+
+    #[test]
+    fn a_damaged_tail_costs_the_last_batch_and_nothing_that_only_this_disk_has() {
+        let mut disk = with_batches(0);
+        disk.power_loss(&mut Prng::new(1));
+        assert_eq!((disk.damage_tail(), end_offset(&disk)), (Some(true), 0));
+        assert_eq!(disk.damage_tail(), None, "what comes before is no batch");
+        disk.kill(&mut Prng::new(1));
+        assert_eq!(end_offset(&disk), 0, "the synced twin has lost it too");
+        let mut disk = with_batches(0);
+        put(&mut disk, "vote", 2);
+        disk.sync(2);
+        assert_eq!(disk.damage_tail(), None);
+    }
+
+    #[test]
+    fn a_disk_that_refuses_persists_nothing_until_it_is_healed() {
+        let mut disk = with_batches(1);
+        disk.end_step(2);
+        disk.set_fault(Some(DiskFailure::Full));
+        assert_eq!(disk.finish_step(2, true), Err(DiskFailure::Full));
+        disk.flush();
+        assert!(disk.read(LOG, 0, 1).is_ok(), "what is there can be read");
+        disk.set_fault(Some(DiskFailure::Failing));
+        assert!(disk.read(LOG, 0, 1).is_err());
+        assert_eq!(disk.persisted(), 1);
+        disk.set_fault(None);
+        assert_eq!((disk.finish_step(2, true), disk.persisted()), (Ok(()), 2));
+    }
+}

@@ -1,0 +1,794 @@
+//! The simulated cluster: brokers, links, disks and clients with one virtual clock. There are no ticks: time jumps to the next event, and events of
+//! the same time occur in the order in which they were planned. `Clone` creates a checkpoint.
+
+pub mod chunked_list;
+mod clients;
+pub mod clock;
+pub mod disk;
+mod names;
+pub mod network;
+mod node;
+mod quotas;
+mod reordering;
+#[cfg(test)]
+mod tests;
+pub mod trace;
+mod traffic;
+mod wire_capture;
+
+use crate::racks::Racks;
+use crate::sim::clients::{SimClient, SimClientId};
+use crate::sim::world::disk::CrashOutcome;
+use crate::sim::world::network::SimNetwork;
+use crate::sim::world::trace::SimTrace;
+use kafkarium_command::link_faults::{Delivery, Link, Links};
+use kafkarium_engine::broker::Broker;
+use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::io::{Ctx, Effect, Input, LogRead, RequestToken, SequenceCounters};
+use kafkarium_engine::mutant::Mutant;
+use kafkarium_engine::observe::{Event, EventKind};
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_observer::ledger::{Ledger, LedgerReport};
+use kafkarium_protocol::codec::{RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
+use kafkarium_protocol::peer::{EventId, PeerMessage};
+use names::{event_name, message_name};
+use node::broker_config;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+pub use node::{PowerState, SimNode};
+
+/// A broker that starts again within this time after its last start has restarted in vain.
+const SHORT_UPTIME: Duration = Duration::from_millis(1_000);
+/// So many such starts in a row are a crash loop.
+const CRASH_LOOP_STARTS: u32 = 3;
+
+/// Wall time at the start of every simulation, in milliseconds: some day in 2026.
+const WALL_START_MS: i64 = 1_790_000_000_000;
+/// How often a store syncs what it has, in milliseconds.
+const FLUSH_INTERVAL_MS: u64 = 1_000;
+/// The most events in a virtual millisecond: a guard against brokers that keep each other or themselves busy forever.
+const STEPS_IN_A_MILLISECOND_MAX: u32 = 20_000;
+/// Events are numbered from here on; faults have smaller numbers.
+const FIRST_EVENT_NUMBER: u64 = 1 << 32;
+
+/// A planned event.
+#[derive(Debug, Clone)]
+pub enum SimEvent {
+    /// A broker's timer.
+    Wake { broker: BrokerId, incarnation: u32 },
+    /// A message arrives.
+    Deliver { from: BrokerId, to: BrokerId, incarnation: u32, message: Box<PeerMessage> },
+    /// A connection is reset.
+    LinkDown { at: BrokerId, incarnation: u32, peer: BrokerId },
+    /// A disk has written.
+    Persisted { broker: BrokerId, incarnation: u32, seq: u64, sync: bool },
+    /// A store syncs what it has.
+    Flush { broker: BrokerId, incarnation: u32 },
+    /// A store that lagged accepts writes again.
+    HasCapacity { broker: BrokerId, incarnation: u32 },
+    /// A client's request arrives.
+    Request(Box<clients::InFlightRequest>),
+    /// A broker's response arrives, or the end of a connection.
+    Response { client: SimClientId, connection: ConnectionId, attempt: u64, response: Option<Box<Response>> },
+    /// A client has closed its connection.
+    Disconnected { broker: BrokerId, incarnation: u32, connection: ConnectionId },
+    /// A client's timer.
+    ClientWake { client: SimClientId },
+    /// A client's turn, independent of its timer.
+    ClientPoll { client: SimClientId },
+    /// A paused client resumes.
+    ClientResume { client: SimClientId },
+    /// A client's process is paused.
+    ClientPause { client: SimClientId },
+    /// A planned fault.
+    Fault(Arc<dyn InjectableFault>),
+}
+
+/// A fault in a simulated cluster, or its end. `faults` defines the kinds, and when each is allowed.
+pub trait InjectableFault: fmt::Debug + Send + Sync {
+    /// Injects it, if it is allowed now. Returns the events of the broker concerned.
+    fn inject(&self, world: &mut World) -> StepOutcome;
+}
+
+/// A request that a broker has not answered yet.
+#[derive(Debug, Clone)]
+struct PendingRequest {
+    client: SimClientId,
+    connection: ConnectionId,
+    attempt: u64,
+    broker: BrokerId,
+    header: RequestHeader,
+}
+
+/// What a step led to, for the checkers.
+#[derive(Debug, Clone, Default)]
+pub struct StepOutcome {
+    /// The broker that took a step.
+    pub stepped: Option<BrokerId>,
+    pub events: Vec<Event>,
+    /// The client that took a turn.
+    pub client: Option<SimClientId>,
+    /// The metadata that the broker had applied, if its process ended in the step: others may act on it already.
+    pub last_metadata: Option<Arc<MetadataImage>>,
+}
+
+impl StepOutcome {
+    fn for_client(client: SimClientId) -> StepOutcome {
+        StepOutcome { client: Some(client), ..StepOutcome::default() }
+    }
+}
+
+/// A simulated cluster: brokers, links, disks and clients, with one virtual clock and one event queue.
+#[derive(Debug, Clone)]
+pub struct World {
+    seed: u64,
+    /// The virtual time.
+    pub now: Instant,
+    /// The brokers.
+    pub nodes: BTreeMap<BrokerId, SimNode>,
+    /// The links between them.
+    pub network: SimNetwork,
+    /// Faults of links, as on a live host.
+    pub links: Links,
+    /// The brokers whose certificate has expired. `None`: clients connect without TLS.
+    pub expired_certs: Option<BTreeSet<BrokerId>>,
+    /// Whether every client's message also goes through the codec: it changes nothing unless the codec is wrong.
+    pub has_codec: bool,
+    /// One in so many EndTxn requests is late by seconds, and its connection with it; 0 for none.
+    pub late_ends_one_in: u64,
+    pub clients: BTreeMap<SimClientId, SimClient>,
+    /// Events for paused clients.
+    deferred: BTreeMap<SimClientId, Vec<SimEvent>>,
+    /// Acknowledged records, and what the clients read.
+    pub ledger: Ledger,
+    /// The same for clients that commands started: commands can make them lose records, so no rule checks them.
+    pub commanded_ledger: Ledger,
+    /// Whether faults may exceed Kafka's contract, so that records can be lost.
+    pub may_lose_records: bool,
+    /// One line per event.
+    pub trace: SimTrace,
+    queue: BTreeMap<(Instant, u64), SimEvent>,
+    last_event_number: u64,
+    /// Faults come before other events at the same time, so it does not matter when they were planned.
+    last_fault_number: u64,
+    steps_at_once: u32,
+    rng: Prng,
+    tokens: u64,
+    /// When records of a client arrived last.
+    written_at: Instant,
+    /// How many connections clients have opened.
+    connections: u64,
+    pending_requests: BTreeMap<RequestToken, PendingRequest>,
+    /// What waits until a link between a broker and its clients is no longer stopped.
+    stalled_messages: Vec<(Link, SimEvent)>,
+    /// Responses to [`World::ask`].
+    admin_responses: BTreeMap<u64, Option<Response>>,
+    /// Messages between brokers that are being overtaken.
+    overtaken: Vec<reordering::ReorderedMessage>,
+    /// The clients that have failed just now, and when.
+    recent_failures: Vec<(Instant, SimClientId)>,
+    /// When the last retry storm was noticed.
+    storm_at: Option<Instant>,
+    last_admin_request: u64,
+    /// Events that the observer has not processed yet; `None` without an observer.
+    pub observed_events: Option<Vec<Event>>,
+    /// The newest messages; `None` without an observer.
+    pub wire: Option<kafkarium_observer::messages::MessageRing>,
+    /// What clients write and read.
+    traffic: traffic::TrafficCounter,
+    /// Connections whose clients have used up a quota.
+    muted: quotas::QuotaState,
+    /// Events counted by name, to prove that rare ones occur.
+    pub counts: BTreeMap<&'static str, u64>,
+}
+
+impl World {
+    /// The metadata of the broker that has applied most of it; while none runs, what was known before.
+    pub fn newest_image(&self) -> Option<&Arc<MetadataImage>> {
+        let running = self.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image());
+        let known = || self.nodes.values().filter_map(|node| node.last_image.as_ref());
+        let newest = running.max_by_key(|image| image.end_offset);
+        newest.or_else(|| known().max_by_key(|image| image.end_offset))
+    }
+
+    /// A cluster of so many brokers with empty disks, none of them started.
+    pub fn new(seed: u64, brokers: i32, timing: Timing) -> World {
+        let mut rng = Prng::new(seed);
+        let count = usize::try_from(brokers).expect("a few brokers");
+        let mut ids = rng.fork("ids");
+        let directories: BTreeMap<BrokerId, DirectoryId> =
+            (1..=brokers).map(|id| (BrokerId(id), DirectoryId(ids.uuid()))).collect();
+        let voters: BTreeMap<BrokerId, DirectoryId> = directories
+            .iter()
+            .take(if brokers == 1 { 1 } else { 3 })
+            .map(|(id, directory)| (*id, *directory))
+            .collect();
+        let cluster = ClusterConfig::preset(timing, "simulated", count);
+        let mut nodes = BTreeMap::new();
+        for (broker, directory) in directories {
+            let config = broker_config(broker, directory, ids.uuid(), voters.clone(), cluster.clone());
+            let node = SimNode::new(config, rng.fork("broker"));
+            nodes.insert(broker, node);
+        }
+        World {
+            seed,
+            now: Instant::from_millis(1),
+            nodes,
+            network: SimNetwork::default(),
+            links: Links::default(),
+            expired_certs: None,
+            has_codec: false,
+            late_ends_one_in: 0,
+            clients: BTreeMap::new(),
+            deferred: BTreeMap::new(),
+            ledger: Ledger::default(),
+            commanded_ledger: Ledger::default(),
+            may_lose_records: false,
+            trace: SimTrace::default(),
+            queue: BTreeMap::new(),
+            last_event_number: FIRST_EVENT_NUMBER,
+            last_fault_number: 0,
+            steps_at_once: 0,
+            rng: rng.fork("world"),
+            tokens: 0,
+            written_at: Instant::ZERO,
+            connections: 0,
+            pending_requests: BTreeMap::new(),
+            stalled_messages: Vec::new(),
+            admin_responses: BTreeMap::new(),
+            overtaken: Vec::new(),
+            recent_failures: Vec::new(),
+            storm_at: None,
+            last_admin_request: 0,
+            observed_events: None,
+            wire: None,
+            traffic: traffic::TrafficCounter::default(),
+            muted: quotas::QuotaState::default(),
+            counts: BTreeMap::new(),
+        }
+    }
+
+    /// Plants a bug in every broker, or removes it, from its next start on.
+    pub fn plant_mutant(&mut self, mutant: Option<Mutant>) {
+        for node in self.nodes.values_mut() {
+            node.config.cluster = node.config.cluster.clone().with_mutant(mutant);
+            node.disk.mutant = mutant;
+        }
+    }
+
+    /// Changes the configuration of all brokers, before any of them has started.
+    pub fn configure(&mut self, change: impl Fn(&mut ClusterConfig)) {
+        self.nodes.values_mut().for_each(|node| change(&mut node.config.cluster));
+    }
+
+    /// Gives the brokers racks, before any of them has started; consumers read from the replica in theirs.
+    pub fn set_racks(&mut self, racks: &Racks) {
+        for (index, node) in self.nodes.values_mut().enumerate() {
+            node.config.rack = racks.rack_at(index).cloned();
+            node.config.cluster.clients.selects_by_rack = node.config.rack.is_some();
+        }
+    }
+
+    /// Gives each broker several log directories, before any of them has started.
+    pub fn set_log_dirs(&mut self, log_dirs: u8) {
+        self.configure(|cluster| cluster.log_dirs = log_dirs);
+        self.nodes.values_mut().for_each(|node| node.disk.set_dirs(log_dirs));
+    }
+
+    /// What became of the records of all clients; `None` if no client ever wrote.
+    pub fn ledger_report(&self) -> Option<LedgerReport> {
+        match (self.ledger.is_empty(), self.commanded_ledger.is_empty()) {
+            (true, true) => None,
+            (false, true) => Some(self.ledger.report()),
+            (true, false) => Some(self.commanded_ledger.report()),
+            (false, false) => Some(self.ledger.report().merge(self.commanded_ledger.report())),
+        }
+    }
+
+    /// The source of all random choices.
+    pub fn seed(&self) -> u64 {
+        self.seed
+    }
+
+    /// The simulation's own random generator, for plans.
+    pub fn rng(&mut self) -> &mut Prng {
+        &mut self.rng
+    }
+
+    pub fn schedule(&mut self, at: Instant, event: SimEvent) {
+        let counter =
+            if matches!(event, SimEvent::Fault(_)) { &mut self.last_fault_number } else { &mut self.last_event_number };
+        *counter += 1;
+        self.queue.insert((at.max(self.now), *counter), event);
+    }
+
+    /// When the next event happens.
+    pub fn next_event_at(&self) -> Option<Instant> {
+        self.queue.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Advances time to a moment before which no event is planned.
+    pub fn advance_to(&mut self, until: Instant) {
+        assert!(self.next_event_at().is_none_or(|at| at >= until), "nothing that happens is left out");
+        self.now = self.now.max(until);
+    }
+
+    /// Processes the next event; `None` if there is none.
+    pub fn step(&mut self) -> Option<StepOutcome> {
+        let ((at, _), event) = self.queue.pop_first()?;
+        assert!(at >= self.now, "time does not go back");
+        let is_same = at.as_millis() == self.now.as_millis();
+        self.steps_at_once = if is_same { self.steps_at_once + 1 } else { 0 };
+        assert!(self.steps_at_once < STEPS_IN_A_MILLISECOND_MAX, "time hardly moves at {at}: {event:?}");
+        self.now = at;
+        Some(self.process_event(event))
+    }
+
+    fn process_event(&mut self, event: SimEvent) -> StepOutcome {
+        if let Some(broker) = event.broker()
+            && self.nodes.get(&broker).is_some_and(|node| node.power == PowerState::Suspended)
+        {
+            let now = self.now;
+            self.nodes.get_mut(&broker).expect("a broker").deferred.push((now, event));
+            return StepOutcome::default();
+        }
+        if !self.admit_client_event(&event) {
+            return StepOutcome::default();
+        }
+        match event {
+            SimEvent::Wake { broker, incarnation } => self.wake_broker(broker, incarnation),
+            SimEvent::Deliver { from, to, incarnation, message } => {
+                let label = message_name(&message);
+                self.record_peer_arrived(wire_capture::peer_key(from, to, &message), to, incarnation);
+                self.step_broker(to, incarnation, Input::Peer { from, message: *message }, label)
+            }
+            SimEvent::LinkDown { at, incarnation, peer } => {
+                self.step_broker(at, incarnation, Input::LinkDown { peer }, "link down")
+            }
+            SimEvent::Persisted { broker, incarnation, seq, sync } => {
+                let node = self.nodes.get_mut(&broker).expect("a broker");
+                if node.incarnation != incarnation || node.broker.is_none() {
+                    // The crash has already decided whether this write survives, and steps are counted from 1 again.
+                    return StepOutcome::default();
+                }
+                let had_capacity = node.disk.has_capacity();
+                match node.disk.finish_step(seq, sync) {
+                    Ok(()) => {}
+                    Err(fault) => return self.on_storage_failed(broker, fault.to_string()),
+                }
+                if !had_capacity && node.disk.has_capacity() {
+                    self.schedule(self.now, SimEvent::HasCapacity { broker, incarnation });
+                }
+                self.step_broker(broker, incarnation, Input::Persisted { seq }, "persisted")
+            }
+            SimEvent::Flush { broker, incarnation } => {
+                let node = self.nodes.get_mut(&broker).expect("a broker");
+                if node.incarnation == incarnation {
+                    node.disk.flush();
+                    let at = self.now.plus_millis(FLUSH_INTERVAL_MS);
+                    self.schedule(at, SimEvent::Flush { broker, incarnation });
+                }
+                StepOutcome::default()
+            }
+            SimEvent::HasCapacity { broker, incarnation } => {
+                *self.counts.entry("slow stores caught up").or_default() += 1;
+                self.step_broker(broker, incarnation, Input::StoreHasCapacity, "has room again")
+            }
+            SimEvent::Request(sent) => self.deliver_request(*sent),
+            SimEvent::Disconnected { broker, incarnation, connection } => {
+                self.on_disconnected(broker, incarnation, connection)
+            }
+            SimEvent::Response { client, connection, attempt, response } => {
+                self.deliver_response(client, connection, attempt, response);
+                StepOutcome::for_client(client)
+            }
+            SimEvent::ClientWake { client } => {
+                self.on_client_timer(client);
+                StepOutcome::for_client(client)
+            }
+            SimEvent::ClientPoll { client } => {
+                self.poll_client_by_id(client);
+                StepOutcome::for_client(client)
+            }
+            SimEvent::ClientPause { client } => {
+                *self.counts.entry("pauses of clients").or_default() += 1;
+                self.pause_client(client);
+                StepOutcome::default()
+            }
+            SimEvent::ClientResume { client } => {
+                self.resume_client(client);
+                StepOutcome::for_client(client)
+            }
+            SimEvent::Fault(fault) => fault.inject(self),
+        }
+    }
+
+    /// A broker's timer.
+    fn wake_broker(&mut self, broker: BrokerId, incarnation: u32) -> StepOutcome {
+        let node = self.nodes.get_mut(&broker).expect("a broker");
+        if node.incarnation != incarnation || node.planned_wake != Some(self.now) {
+            // An earlier wake took its place.
+            return StepOutcome::default();
+        }
+        node.planned_wake = None;
+        let reason = node.broker.as_ref().and_then(Broker::next_wake).map_or("wake", |wake| wake.reason);
+        self.step_broker(broker, incarnation, Input::Wake, reason)
+    }
+
+    /// Gives a broker an input, unless it has restarted since.
+    fn step_broker(&mut self, id: BrokerId, incarnation: u32, input: Input, label: &str) -> StepOutcome {
+        let now = self.now;
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        if node.incarnation != incarnation || node.power != PowerState::On {
+            return StepOutcome::default();
+        }
+        let wall = node.wall_time(now);
+        let Some(broker) = node.broker.as_mut() else { return StepOutcome::default() };
+        let mut out = Vec::new();
+        let cx = Ctx::new(
+            id,
+            node.clock.local_time(now),
+            wall,
+            None,
+            &mut node.rng,
+            &mut node.disk,
+            &mut node.seqs,
+            &mut out,
+        );
+        broker.step(cx, input);
+        self.trace.add_line(now, format_args!("{id} {label}"));
+        self.execute_effects(id, incarnation, out)
+    }
+
+    fn execute_effects(&mut self, id: BrokerId, incarnation: u32, effects: Vec<Effect>) -> StepOutcome {
+        let mut outcome = StepOutcome { stepped: Some(id), ..StepOutcome::default() };
+        let mut has_failed = false;
+        for effect in effects {
+            match effect {
+                Effect::Persist { seq, sync } => {
+                    let delay_us = if sync { self.rng.range(300, 3_000) } else { self.rng.range(10, 200) };
+                    let node = self.nodes.get_mut(&id).expect("a broker");
+                    node.disk.end_step(seq);
+                    let done = Instant(self.now.0 + delay_us * 1_000) + node.write_delay;
+                    let at = done.max(Instant(node.disk_busy_until.0 + 1));
+                    node.disk_busy_until = at;
+                    self.schedule(at, SimEvent::Persisted { broker: id, incarnation, seq, sync });
+                }
+                Effect::Send { to, message } => self.send(id, to, message),
+                Effect::Respond { token, response } => self.respond(token, response),
+                Effect::NoResponse { token } => {
+                    if let Some(pending) = self.pending_requests.remove(&token) {
+                        self.count_response(id, (pending.connection, token), None);
+                    }
+                }
+                Effect::CloseConnection(connection) => self.close_connection(connection),
+                Effect::Mute { connection, milliseconds } => self.mute(connection, milliseconds),
+                Effect::Emit(event) => {
+                    *self.counts.entry(event_name(&event.kind)).or_default() += 1;
+                    self.trace.event(self.now, id, &event.kind);
+                    has_failed |= matches!(event.kind, EventKind::StorageFailed { .. });
+                    if let Some(observed) = self.observed_events.as_mut().filter(|_| event.kind.is_state_change()) {
+                        observed.push(event.clone());
+                    }
+                    outcome.events.push(event);
+                }
+                Effect::ShutdownComplete => {
+                    outcome.last_metadata = self.metadata_of(id);
+                    self.power_down(id, |node, _| {
+                        node.disk.close();
+                        CrashOutcome::default()
+                    });
+                    self.reset_clients(id);
+                }
+            }
+        }
+        if has_failed {
+            outcome.last_metadata = outcome.last_metadata.or_else(|| self.metadata_of(id));
+            // Its only log directory is offline: the process ends, as Kafka's does.
+            self.kill(id);
+        }
+        self.schedule_wake(id);
+        outcome
+    }
+
+    fn metadata_of(&self, id: BrokerId) -> Option<Arc<MetadataImage>> {
+        self.nodes[&id].broker.as_ref().map(|broker| Arc::clone(broker.image()))
+    }
+
+    fn schedule_wake(&mut self, id: BrokerId) {
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        let Some(wake) = node.broker.as_ref().and_then(Broker::next_wake) else { return };
+        let at = node.clock.to_sim_time(wake.at).max(self.now);
+        if node.planned_wake.is_none_or(|planned| at < planned) {
+            node.planned_wake = Some(at);
+            let incarnation = node.incarnation;
+            self.schedule(at, SimEvent::Wake { broker: id, incarnation });
+        }
+    }
+
+    fn send(&mut self, from: BrokerId, to: BrokerId, message: PeerMessage) {
+        let key = self.record_peer_sent(from, to, &message);
+        if !self.overtaken.is_empty() {
+            self.record_overtaking((from, to), &message);
+        }
+        match self.links.send((from, to), message, self.now, &mut self.rng) {
+            Delivery::Now(message) => self.transmit(from, to, self.now, message),
+            Delivery::At(at, message) => self.transmit(from, to, at, message),
+            Delivery::Overtaken(at, message) => {
+                self.record_overtaken((from, to), at, &message);
+                self.transmit(from, to, at, message);
+            }
+            Delivery::Held => self.with_wire(|ring, _| ring.record_held(key)),
+            Delivery::Lost => self.with_wire(|ring, now| ring.record_dropped(key, now, "lost on the link")),
+        }
+    }
+
+    /// Sends a message, which arrives at `not_before` at the earliest.
+    pub(super) fn transmit(&mut self, from: BrokerId, to: BrokerId, not_before: Instant, message: PeerMessage) {
+        let Some(target) = self.nodes.get(&to) else { return };
+        let (power, incarnation) = (target.power, target.incarnation);
+        let key = wire_capture::peer_key(from, to, &message);
+        let Some(arrival) = self.network.send(from, to, self.now, &mut self.rng) else {
+            return self.with_wire(|ring, now| ring.record_dropped(key, now, "link is cut"));
+        };
+        let arrival = arrival.max(not_before);
+        self.with_wire(|ring, _| ring.set_arrival_time(key, arrival));
+        if power == PowerState::Off {
+            // The broker is down: the connection is refused.
+            let incarnation = self.nodes[&from].incarnation;
+            self.with_wire(|ring, now| ring.record_dropped(key, now, "no listener"));
+            return self.schedule(arrival, SimEvent::LinkDown { at: from, incarnation, peer: to });
+        }
+        self.schedule(arrival, SimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
+    }
+
+    /// Starts a broker's process.
+    pub fn start(&mut self, id: BrokerId) -> StepOutcome {
+        let now = self.now;
+        let incarnation_id = self.rng.uuid();
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        if node.power != PowerState::Off {
+            return StepOutcome::default();
+        }
+        node.incarnation += 1;
+        node.power = PowerState::On;
+        node.short_runs = if now.since(node.started_at) < SHORT_UPTIME { node.short_runs + 1 } else { 0 };
+        node.started_at = now;
+        if node.short_runs == CRASH_LOOP_STARTS {
+            *self.counts.entry("crash loops").or_default() += 1;
+        }
+        node.seqs = SequenceCounters { persist: 0, event: node.seqs.event };
+        node.planned_wake = None;
+        node.config.incarnation = incarnation_id;
+        if node.disk.recover() {
+            *self.counts.entry("torn tails").or_default() += 1;
+        }
+        let incarnation = node.incarnation;
+        let mut out = Vec::new();
+        let wall = node.wall_time(now);
+        let cx = Ctx::new(
+            id,
+            node.clock.local_time(now),
+            wall,
+            None,
+            &mut node.rng,
+            &mut node.disk,
+            &mut node.seqs,
+            &mut out,
+        );
+        match Broker::recover(node.config.clone(), cx) {
+            Ok(broker) => node.broker = Some(broker),
+            Err(error) => {
+                node.power = PowerState::Off;
+                self.trace.add_line(now, format_args!("{id} cannot start: {error}"));
+                return StepOutcome::default();
+            }
+        }
+        node.disk.mark_opened();
+        self.trace.add_line(now, format_args!("{id} starts"));
+        self.schedule(now.plus_millis(FLUSH_INTERVAL_MS), SimEvent::Flush { broker: id, incarnation });
+        self.execute_effects(id, incarnation, out)
+    }
+
+    /// Adds a broker with an empty disk and without a process; it is no voter.
+    pub fn add_broker(&mut self) -> BrokerId {
+        let last = self.nodes.keys().next_back().copied().expect("a cluster has brokers");
+        let id = BrokerId(last.0 + 1);
+        let pattern = &self.nodes[&last].config;
+        let (voters, cluster) = (pattern.initial_voters.clone(), pattern.cluster.clone());
+        let mut rng = self.rng.fork("new broker");
+        let rack = Racks::least_used(self.nodes.values().map(|node| node.config.rack.as_ref()));
+        let config = BrokerConfig { rack, ..broker_config(id, DirectoryId(rng.uuid()), rng.uuid(), voters, cluster) };
+        self.nodes.insert(id, SimNode::new(config, rng));
+        id
+    }
+
+    /// Removes a broker from the cluster, with its process and its disk.
+    pub fn remove_broker(&mut self, id: BrokerId) {
+        self.kill(id);
+        self.nodes.remove(&id);
+        self.queue.retain(|_, event| !event.is_about(id));
+        self.links.reset(id);
+    }
+
+    /// The disk refused a write: the broker reports it and ends (KIP-112: its only log directory is offline).
+    fn on_storage_failed(&mut self, id: BrokerId, reason: String) -> StepOutcome {
+        let now = self.now;
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        if node.power != PowerState::On {
+            return StepOutcome::default();
+        }
+        node.seqs.event += 1;
+        let event = EventId { broker: id, seq: node.seqs.event };
+        let kind = EventKind::StorageFailed { reason };
+        let incarnation = node.incarnation;
+        self.execute_effects(id, incarnation, vec![Effect::Emit(Event { id: event, cause: None, at: now, kind })])
+    }
+
+    /// A broker's clock runs faster from now on, by so many parts in a million.
+    pub fn set_drift(&mut self, id: BrokerId, per_million: i64) {
+        let now = self.now;
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        node.clock.set_drift(now, per_million);
+        *self.counts.entry("drifting clocks").or_default() += 1;
+        // It may be woken too early, which does no harm, but not too late.
+        self.schedule_wake(id);
+    }
+
+    fn record_crash(&mut self, outcome: CrashOutcome) {
+        if outcome.lost > 0 {
+            *self.counts.entry("unsynced suffixes lost").or_default() += 1;
+        }
+    }
+
+    /// Lets the election timers of all running voters but the leader end at a moment.
+    pub fn align_elections(&mut self, at: Instant) {
+        let ids: Vec<BrokerId> = self.nodes.keys().copied().collect();
+        for id in ids {
+            let node = self.nodes.get_mut(&id).expect("a broker");
+            let at = node.clock.local_time(at);
+            if let Some(broker) = node.broker.as_mut() {
+                broker.set_election_timer(at);
+                self.schedule_wake(id);
+            }
+        }
+    }
+
+    /// kill −9: the process ends, its peers' connections are reset, what was persisted stays.
+    pub fn kill(&mut self, id: BrokerId) {
+        self.power_down(id, |node, rng| node.disk.kill(rng));
+        self.reset_connections(id);
+        self.reset_clients(id);
+    }
+
+    /// The machine loses power: no connection is reset, and unsynced writes can be lost.
+    pub fn power_loss(&mut self, id: BrokerId) {
+        self.power_down(id, |node, rng| {
+            node.power_losses += 1;
+            node.has_lost_records |= node.disk.has_unsynced_data();
+            node.disk.power_loss(rng)
+        });
+    }
+
+    /// Replaces the disk: logs and directory id are new.
+    pub fn wipe(&mut self, id: BrokerId) {
+        self.kill(id);
+        let directory = DirectoryId(self.rng.uuid());
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        node.disk.wipe();
+        node.config.directory = directory;
+        node.power_losses += 1;
+        node.has_lost_records = true;
+    }
+
+    /// Suspends the process.
+    pub fn suspend(&mut self, id: BrokerId) {
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        if node.power == PowerState::On {
+            node.power = PowerState::Suspended;
+        }
+    }
+
+    /// Resumes the process, which gets the events that waited.
+    pub fn resume(&mut self, id: BrokerId) {
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        if node.power != PowerState::Suspended {
+            return;
+        }
+        node.power = PowerState::On;
+        node.planned_wake = None;
+        for (_, event) in std::mem::take(&mut node.deferred) {
+            self.schedule(self.now, event);
+        }
+        self.schedule_wake(id);
+    }
+
+    /// A controlled shutdown: the broker first hands over its leadership.
+    pub fn stop(&mut self, id: BrokerId) -> StepOutcome {
+        let incarnation = self.nodes[&id].incarnation;
+        self.step_broker(id, incarnation, Input::ControlledShutdown, "controlled shutdown")
+    }
+
+    fn power_down(&mut self, id: BrokerId, disk: impl FnOnce(&mut SimNode, &mut Prng) -> CrashOutcome) {
+        let node = self.nodes.get_mut(&id).expect("a broker");
+        if node.power == PowerState::Off {
+            return;
+        }
+        node.power = PowerState::Off;
+        node.last_image = node.broker.take().map(|broker| Arc::clone(broker.image()));
+        node.deferred.clear();
+        node.planned_wake = None;
+        let outcome = disk(node, &mut self.rng);
+        self.record_crash(outcome);
+        self.drop_requests(id);
+    }
+
+    fn reset_connections(&mut self, id: BrokerId) {
+        let peers: Vec<(BrokerId, u32)> =
+            self.nodes.iter().filter(|(peer, _)| **peer != id).map(|(peer, node)| (*peer, node.incarnation)).collect();
+        for (peer, incarnation) in peers {
+            if let Some(at) = self.network.send(id, peer, self.now, &mut self.rng) {
+                self.schedule(at, SimEvent::LinkDown { at: peer, incarnation, peer: id });
+            }
+        }
+    }
+}
+
+impl SimEvent {
+    /// The broker whose process has to run for this.
+    fn broker(&self) -> Option<BrokerId> {
+        match self {
+            SimEvent::Wake { broker, .. }
+            | SimEvent::Deliver { to: broker, .. }
+            | SimEvent::LinkDown { at: broker, .. }
+            | SimEvent::Disconnected { broker, .. } => Some(*broker),
+            SimEvent::Request(sent) => Some(sent.broker()),
+            // A suspended process's disk continues; its answer waits with the rest.
+            SimEvent::Persisted { broker, .. } | SimEvent::HasCapacity { broker, .. } => Some(*broker),
+            _ => None,
+        }
+    }
+
+    /// Whether it is obsolete without a broker.
+    fn is_about(&self, id: BrokerId) -> bool {
+        match self {
+            SimEvent::Wake { broker, .. }
+            | SimEvent::Persisted { broker, .. }
+            | SimEvent::Flush { broker, .. }
+            | SimEvent::HasCapacity { broker, .. }
+            | SimEvent::Disconnected { broker, .. } => *broker == id,
+            SimEvent::Deliver { from: one, to: other, .. } | SimEvent::LinkDown { at: one, peer: other, .. } => {
+                *one == id || *other == id
+            }
+            // A connection to a removed broker is refused.
+            SimEvent::Request(_)
+            | SimEvent::Response { .. }
+            | SimEvent::ClientWake { .. }
+            | SimEvent::ClientPoll { .. }
+            | SimEvent::ClientPause { .. }
+            | SimEvent::ClientResume { .. }
+            | SimEvent::Fault(_) => false,
+        }
+    }
+
+    /// The client whose process has to run for this.
+    fn client(&self) -> Option<SimClientId> {
+        match self {
+            SimEvent::Response { client, .. } | SimEvent::ClientWake { client } | SimEvent::ClientPoll { client } => {
+                Some(*client)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Wall time at a moment of the virtual clock.
+pub fn wall_time(now: Instant) -> WallTime {
+    WallTime(WALL_START_MS + i64::try_from(now.as_millis()).expect("a run shorter than a million years"))
+}

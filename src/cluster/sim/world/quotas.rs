@@ -1,0 +1,77 @@
+//! Quotas in a simulated cluster: requests of a throttled connection arrive later, and connections above the connection
+//! quota are delayed before they close.
+//!
+//! Not here: which client has to wait, and for how long (`engine/quota`).
+
+use super::clients::ADMIN_CONNECTION;
+use super::{SimEvent, StepOutcome, World};
+use kafkarium_engine::io::Input;
+use kafkarium_engine::quota::SIMULATED_NS;
+use kafkarium_engine::quota::connections::ConnectionQuotas;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+/// The muted connections of a simulated cluster, and the connection rates of its brokers.
+#[derive(Debug, Clone, Default)]
+pub(super) struct QuotaState {
+    until: BTreeMap<ConnectionId, Instant>,
+    /// All clients have the same address.
+    opened: BTreeMap<BrokerId, ConnectionQuotas>,
+}
+
+impl World {
+    /// Delays all requests on a connection for some milliseconds, except those from outside the simulation.
+    pub(super) fn mute(&mut self, connection: ConnectionId, milliseconds: u64) {
+        if connection != ADMIN_CONNECTION {
+            let until = self.muted.until.entry(connection).or_default();
+            *until = self.now.plus_millis(milliseconds).max(*until);
+        }
+    }
+
+    /// Until when a connection is muted; `None` if it is not.
+    pub(super) fn muted_until(&mut self, connection: ConnectionId) -> Option<Instant> {
+        let until = *self.muted.until.get(&connection)?;
+        if until > self.now {
+            return Some(until);
+        }
+        self.muted.until.remove(&connection);
+        None
+    }
+
+    /// A client has closed its connection: its broker notices it after all earlier requests.
+    pub(super) fn on_disconnected(
+        &mut self,
+        broker: BrokerId,
+        incarnation: u32,
+        connection: ConnectionId,
+    ) -> StepOutcome {
+        if let Some(until) = self.muted_until(connection) {
+            self.schedule(until, SimEvent::Disconnected { broker, incarnation, connection });
+            return StepOutcome::default();
+        }
+        self.traffic.on_closed(connection);
+        self.step_broker(broker, incarnation, Input::ConnectionClosed(connection), "a client is gone")
+    }
+
+    /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.
+    pub(super) fn connection_throttle_ms(&mut self, id: BrokerId) -> Option<u64> {
+        let broker = self.nodes.get(&id)?.broker.as_ref()?;
+        let (quotas, windows) = (&broker.image().quotas, broker.config().cluster.clients.quota);
+        if quotas.is_empty() {
+            return None;
+        }
+        let opened = self.muted.opened.entry(id).or_default();
+        opened.open(quotas, windows, self.now, Ipv4Addr::LOCALHOST.into())
+    }
+
+    /// A broker has executed a request.
+    pub(super) fn record_request_time(&mut self, id: BrokerId, connection: ConnectionId) {
+        let Some(node) = self.nodes.get_mut(&id) else { return };
+        let now = node.clock.local_time(self.now);
+        if let Some(broker) = node.broker.as_mut().filter(|broker| broker.needs_request_times()) {
+            broker.record_request_time(now, connection, SIMULATED_NS);
+        }
+    }
+}

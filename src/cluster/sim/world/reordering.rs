@@ -1,0 +1,43 @@
+//! Counts reordered messages between brokers, and requests that arrive twice because of it, to prove that this occurs.
+//!
+//! Invariant: it uses no random numbers and plans nothing. Not here: which messages are reordered (`command/link_faults.rs`).
+
+use super::World;
+use kafkarium_command::link_faults::Link;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+
+/// A message that later messages overtake.
+#[derive(Debug, Clone)]
+pub(super) struct ReorderedMessage {
+    link: Link,
+    arrives_at: Instant,
+    message: PeerMessage,
+    /// Whether anything has been sent since.
+    is_overtaken: bool,
+}
+
+impl World {
+    /// Notes a message that will be overtaken.
+    pub(super) fn record_overtaken(&mut self, link: Link, arrives_at: Instant, message: &PeerMessage) {
+        let now = self.now;
+        self.overtaken.retain(|earlier| earlier.arrives_at > now);
+        self.overtaken.push(ReorderedMessage { link, arrives_at, message: message.clone(), is_overtaken: false });
+    }
+
+    /// Notes a message that overtakes them, and may repeat the request of one.
+    pub(super) fn record_overtaking(&mut self, link: Link, message: &PeerMessage) {
+        let now = self.now;
+        let (mut overtaken, mut duplicates) = (0, 0);
+        for earlier in self.overtaken.iter_mut().filter(|earlier| earlier.link == link && earlier.arrives_at > now) {
+            overtaken += u64::from(!std::mem::replace(&mut earlier.is_overtaken, true));
+            let is_request = matches!(message.body, PeerBody::Request(_));
+            duplicates += u64::from(is_request && earlier.message.body == message.body);
+        }
+        for (what, count) in [("messages overtaken", overtaken), ("requests asked twice", duplicates)] {
+            if count > 0 {
+                *self.counts.entry(what).or_default() += count;
+            }
+        }
+    }
+}

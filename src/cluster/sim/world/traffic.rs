@@ -1,0 +1,74 @@
+//! Counts what the clients of a simulated cluster write and read, for all brokers together.
+//!
+//! Invariant: the counts depend only on the run, so the same run gives the same views.
+//!
+//! Not here: applications (`picture/pipelines`).
+
+use super::{World, wall_time};
+use kafkarium_engine::io::RequestToken;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::client_counters::ClientCounters;
+use kafkarium_observer::observation::ClockReading;
+use kafkarium_observer::observation::client_traffic::ClientTraffic;
+use kafkarium_observer::view::ClockMode;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+
+/// How often the counts are combined, in virtual milliseconds.
+const AGGREGATE_INTERVAL_MS: u64 = 100;
+
+/// Counts what the clients of a simulated cluster write and read.
+#[derive(Debug, Clone, Default)]
+pub(super) struct TrafficCounter {
+    tally: ClientCounters,
+    flows: ClientTraffic,
+    next: Instant,
+}
+
+impl TrafficCounter {
+    fn aggregate(&mut self, now: Instant) {
+        let moment = ClockReading { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ClockMode::default() };
+        self.flows.apply_counts(&self.tally.take_reports(now), |_| None, &moment);
+        self.next = now.plus_millis(AGGREGATE_INTERVAL_MS);
+    }
+
+    /// A connection was closed.
+    pub(super) fn on_closed(&mut self, connection: ConnectionId) {
+        self.tally.closed(connection);
+    }
+}
+
+impl World {
+    /// A client's request reaches its broker.
+    pub(super) fn count_request(
+        &mut self,
+        broker: BrokerId,
+        key: (ConnectionId, RequestToken),
+        header: &RequestHeader,
+        request: &Request,
+    ) {
+        let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
+        self.traffic.tally.on_request(key, header, request, broker.image(), self.now);
+        if self.now >= self.traffic.next {
+            self.traffic.aggregate(self.now);
+        }
+    }
+
+    /// A broker responds to it; `None` without a response.
+    pub(super) fn count_response(
+        &mut self,
+        broker: BrokerId,
+        key: (ConnectionId, RequestToken),
+        response: Option<&Response>,
+    ) {
+        let Some(broker) = self.nodes.get(&broker).and_then(|node| node.broker.as_ref()) else { return };
+        self.traffic.tally.on_response(key, response, broker.image(), self.now);
+    }
+
+    /// What clients write and read.
+    pub fn flows(&self) -> ClientTraffic {
+        let mut traffic = self.traffic.clone();
+        traffic.aggregate(self.now);
+        traffic.flows
+    }
+}

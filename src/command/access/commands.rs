@@ -1,0 +1,243 @@
+//! The commands for ACLs, users and quotas, and their arguments. The comments are the help texts.
+
+use super::{AclFilter, AclOperations, AclResource, parse_principal, resource_type_name};
+use crate::display::{LineBuilder, quote};
+use crate::values::Setting;
+use clap::{Args, Subcommand};
+use kafkarium_engine::access::acl::{Operation, ResourceType, WILDCARD};
+use std::fmt;
+
+/// Verbs about ACLs.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum AclCommand {
+    /// List ACLs
+    #[command(visible_alias = "ls")]
+    List {
+        /// About what.
+        #[command(flatten)]
+        resource: AclFilter,
+        /// List the ACLs of this user
+        #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
+        principal: Option<String>,
+        /// List the ACLs for this operation
+        #[arg(long, value_name = "OPERATION")]
+        operation: Option<Operation>,
+    },
+    /// Check whether a user may do something, and which ACL decides it
+    Explain {
+        /// The user: app, or User:app
+        #[arg(value_name = "PRINCIPAL", value_parser = parse_principal)]
+        principal: String,
+        /// Read, Write, Create, Describe and so on
+        #[arg(value_name = "OPERATION")]
+        operation: Operation,
+        /// On what.
+        #[command(flatten)]
+        resource: AclResource,
+        /// The client's address; the default is an address without ACLs of its own
+        #[arg(long, value_name = "ADDRESS")]
+        host: Option<String>,
+    },
+    /// Add ACLs, which allow or deny something
+    Add(AclChange),
+    /// Remove ACLs
+    #[command(visible_alias = "rm")]
+    Remove(AclChange),
+}
+
+/// ACLs of one user on one resource.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[group(skip)]
+pub struct AclChange {
+    /// The user: app, User:app, or User:* for every user
+    #[arg(value_name = "PRINCIPAL", value_parser = parse_principal)]
+    pub principal: String,
+    /// The operations: Read or Read,Describe
+    #[arg(value_name = "OPERATION")]
+    pub operations: AclOperations,
+    /// On what.
+    #[command(flatten)]
+    pub resource: AclResource,
+    /// Apply to every name with this prefix
+    #[arg(long)]
+    pub prefixed: bool,
+    /// The address of the clients
+    #[arg(long, value_name = "ADDRESS", default_value = WILDCARD)]
+    pub host: String,
+    /// Deny instead of allow
+    #[arg(long)]
+    pub deny: bool,
+}
+
+/// Commands about SCRAM users.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum CredentialCommand {
+    /// List the users with a SCRAM password
+    #[command(visible_alias = "ls")]
+    List,
+    /// Remove a user's passwords; open connections stay
+    Remove {
+        /// The user
+        #[arg(value_name = "USER")]
+        name: String,
+    },
+}
+
+/// Verbs about quotas.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum QuotaCommand {
+    /// List the quotas
+    #[command(visible_alias = "ls")]
+    List,
+    /// Set quotas
+    Set {
+        #[command(flatten)]
+        whose: QuotaTarget,
+        /// producer_byte_rate, consumer_byte_rate (bytes per second), request_percentage, controller_mutation_rate or connection_creation_rate
+        #[arg(required = true, value_name = "KEY=NUMBER", value_parser = parse_quota)]
+        quotas: Vec<Setting>,
+    },
+    /// Remove quotas
+    Remove {
+        #[command(flatten)]
+        whose: QuotaTarget,
+        /// The quota, such as producer_byte_rate
+        #[arg(required = true, value_name = "KEY")]
+        keys: Vec<String>,
+    },
+}
+
+/// Whom a quota is for: a user, a client by its `client.id`, or both; or an address. An empty name stands for all that have none of their own.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Args)]
+#[group(required = true, multiple = true)]
+pub struct QuotaTarget {
+    /// The user; '*' is the default for all users
+    #[arg(long, value_name = "USER", value_parser = parse_entity_name)]
+    pub user: Option<String>,
+    /// The client.id; '*' is the default for all clients
+    #[arg(long, value_name = "ID", value_parser = parse_entity_name)]
+    pub client: Option<String>,
+    /// The address; '*' is the default for all addresses
+    #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["user", "client"], value_parser = parse_entity_name)]
+    pub ip: Option<String>,
+}
+
+/// A name, or `*` for the empty one.
+#[expect(clippy::unnecessary_wraps, reason = "clap wants a result")]
+fn parse_entity_name(text: &str) -> Result<String, String> {
+    Ok(if text == WILDCARD { String::new() } else { text.to_owned() })
+}
+
+/// A quota and its value.
+fn parse_quota(text: &str) -> Result<Setting, String> {
+    let setting: Setting = text.parse()?;
+    match setting.value.parse::<f64>() {
+        Ok(value) if value.is_finite() && value > 0.0 => Ok(setting),
+        _ => Err(format!("{}: a number above 0 is wanted", setting.key)),
+    }
+}
+
+impl QuotaTarget {
+    /// What it names, with Kafka's word for each.
+    pub fn entity_parts(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        let parts = [("user", &self.user), ("client-id", &self.client), ("ip", &self.ip)];
+        parts.into_iter().filter_map(|(kind, name)| Some((kind, name.as_ref()?)))
+    }
+
+    /// The options of `kafka-configs.sh` that mean it.
+    pub fn kafka_configs_options(&self) -> String {
+        let option = |(kind, name): (&str, &String)| {
+            let kind = match kind {
+                "user" => "users",
+                "client-id" => "clients",
+                _ => "ips",
+            };
+            let entity =
+                if name.is_empty() { "--entity-default".to_owned() } else { format!("--entity-name {}", quote(name)) };
+            format!("--entity-type {kind} {entity}")
+        };
+        self.entity_parts().map(option).collect::<Vec<_>>().join(" ")
+    }
+
+    fn append_args(&self, line: LineBuilder) -> LineBuilder {
+        let written =
+            |name: &Option<String>| name.clone().map(|name| if name.is_empty() { WILDCARD.to_owned() } else { name });
+        line.optional("--user", written(&self.user))
+            .optional("--client", written(&self.client))
+            .optional("--ip", written(&self.ip))
+    }
+}
+
+impl fmt::Display for QuotaTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let part = |(kind, name): (&str, &String)| match name.as_str() {
+            "" => format!("every other {kind}"),
+            name => format!("{kind} {name}"),
+        };
+        f.write_str(&self.entity_parts().map(part).collect::<Vec<_>>().join(", "))
+    }
+}
+
+fn append_resource(line: LineBuilder, resource: &AclResource) -> LineBuilder {
+    match resource.kind {
+        ResourceType::Cluster => line.word("cluster"),
+        kind => line.word(resource_type_name(kind)).word(&resource.name),
+    }
+}
+
+impl AclCommand {
+    /// Whether it changes anything.
+    pub fn is_mutating(&self) -> bool {
+        matches!(self, AclCommand::Add(_) | AclCommand::Remove(_))
+    }
+
+    pub(crate) fn to_line(&self) -> LineBuilder {
+        match self {
+            AclCommand::List { resource: AclFilter { kind, name }, principal, operation } => {
+                let line =
+                    kind.iter().fold(LineBuilder::new("acl list"), |line, kind| line.word(resource_type_name(*kind)));
+                let line = name.iter().fold(line, |line, name| line.word(name));
+                line.optional("--principal", principal.as_ref()).optional("--operation", *operation)
+            }
+            AclCommand::Explain { principal, operation, resource, host } => {
+                let line = LineBuilder::new("acl explain").word(principal).word(operation.name());
+                append_resource(line, resource).optional("--host", host.as_ref())
+            }
+            AclCommand::Add(change) => change.append_args(LineBuilder::new("acl add")),
+            AclCommand::Remove(change) => change.append_args(LineBuilder::new("acl remove")),
+        }
+    }
+}
+
+impl AclChange {
+    fn append_args(&self, line: LineBuilder) -> LineBuilder {
+        let AclChange { principal, operations, resource, prefixed, host, deny } = self;
+        let line = append_resource(line.word(principal).word(&operations.to_string()), resource);
+        let host = Some(host).filter(|host| *host != WILDCARD);
+        line.switch("--prefixed", *prefixed).optional("--host", host).switch("--deny", *deny)
+    }
+}
+
+impl CredentialCommand {
+    pub(crate) fn to_line(&self) -> LineBuilder {
+        match self {
+            CredentialCommand::List => LineBuilder::new("user list"),
+            CredentialCommand::Remove { name } => LineBuilder::new("user remove").word(name),
+        }
+    }
+}
+
+impl QuotaCommand {
+    pub(crate) fn to_line(&self) -> LineBuilder {
+        match self {
+            QuotaCommand::List => LineBuilder::new("quota list"),
+            QuotaCommand::Set { whose, quotas } => {
+                let written = |line: LineBuilder, quota: &Setting| line.word(&quota.to_string());
+                whose.append_args(quotas.iter().fold(LineBuilder::new("quota set"), written))
+            }
+            QuotaCommand::Remove { whose, keys } => {
+                whose.append_args(keys.iter().fold(LineBuilder::new("quota remove"), |line, key| line.word(key)))
+            }
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! BROKER: the brokers that a command applies to.
+//!
+//! Invariants: `FromStr` and `Display` are inverse. The words of a line are joined before parsing, so
+//! `kill leader of orders-0` needs no quotes.
+//!
+//! Not here: the broker at this moment, which the host finds when the command runs.
+
+use super::values::{PartitionArg, join_ids, parse_broker_id};
+use super::{BrokerCommand, ClockCommand, Command, DiskCommand};
+use kafkarium_protocol::ids::BrokerId;
+use std::fmt;
+use std::str::FromStr;
+
+/// The brokers that a command applies to: by id, or by their role when the command runs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum BrokerSelector {
+    /// By id: `2`, `1 3`, `1,3`. At least one, each once.
+    Ids(Vec<BrokerId>),
+    /// `leader of orders-0`: who leads it when the command runs.
+    LeaderOf(PartitionArg),
+    /// `controller`: the active controller when the command runs.
+    Controller,
+    /// `coordinator of GROUP`: who coordinates it when the command runs.
+    CoordinatorOf(String),
+    /// `killed`: every broker that does not run, however it went down.
+    Killed,
+}
+
+impl FromStr for BrokerSelector {
+    type Err = String;
+    fn from_str(text: &str) -> Result<BrokerSelector, String> {
+        let words: Vec<&str> = text.split_whitespace().collect();
+        match words.as_slice() {
+            [] => Err("the broker is missing: write 2, leader of orders-0, controller or killed".to_owned()),
+            ["controller"] => Ok(BrokerSelector::Controller),
+            ["killed"] => Ok(BrokerSelector::Killed),
+            ["leader", "of", partition] => partition.parse().map(BrokerSelector::LeaderOf),
+            ["coordinator", "of", group] => Ok(BrokerSelector::CoordinatorOf((*group).to_owned())),
+            ["coordinator", ..] => Err("the group is missing: write coordinator of GROUP".to_owned()),
+            ["leader", ..] => Err("the partition is missing: write leader of orders-0".to_owned()),
+            ids => {
+                let mut brokers = Vec::new();
+                for id in ids.iter().flat_map(|word| word.split(',')).filter(|id| !id.is_empty()) {
+                    let id = parse_broker_id(id).map_err(|_| {
+                        format!("`{id}` is not a broker: write 2, 1 3, leader of orders-0, controller or killed")
+                    })?;
+                    if !brokers.contains(&id) {
+                        brokers.push(id);
+                    }
+                }
+                if brokers.is_empty() {
+                    return Err("the broker is missing: write 2, leader of orders-0, controller or killed".to_owned());
+                }
+                Ok(BrokerSelector::Ids(brokers))
+            }
+        }
+    }
+}
+
+impl fmt::Display for BrokerSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            BrokerSelector::Ids(ids) => f.write_str(&join_ids(ids)),
+            BrokerSelector::LeaderOf(partition) => write!(f, "leader of {partition}"),
+            BrokerSelector::Controller => f.write_str("controller"),
+            BrokerSelector::CoordinatorOf(group) => write!(f, "coordinator of {group}"),
+            BrokerSelector::Killed => f.write_str("killed"),
+        }
+    }
+}
+
+/// The broker selector of a command, if it has one.
+fn selector_mut(command: &mut Command) -> Option<&mut BrokerSelector> {
+    match command {
+        Command::Stop { who: selector }
+        | Command::Kill { who: selector }
+        | Command::Powerloss { who: selector }
+        | Command::Wipe { who: selector }
+        | Command::Suspend { who: selector }
+        | Command::Resume { who: selector }
+        | Command::Start { who: selector }
+        | Command::Restart { who: selector }
+        | Command::Drain { who: selector, .. }
+        | Command::Broker(BrokerCommand::Remove { who: selector })
+        | Command::Disk(
+            DiskCommand::Slow { who: selector, .. }
+            | DiskCommand::Full { who: selector }
+            | DiskCommand::Fail { who: selector }
+            | DiskCommand::Corrupt { who: selector, .. }
+            | DiskCommand::Heal { who: selector },
+        ) => Some(selector),
+        Command::Clock(ClockCommand::Skew(skew)) => Some(&mut skew.brokers),
+        Command::Cert(cert) => cert.selector_mut(),
+        _ => None,
+    }
+}
+
+/// The command with the brokers it means now: what is undone later is about them, whoever leads then.
+///
+/// # Errors
+/// What `resolve` says.
+pub fn resolve_selector(
+    mut command: Command,
+    resolve: impl FnOnce(&BrokerSelector) -> Result<Vec<BrokerId>, String>,
+) -> Result<Command, String> {
+    if let Some(selector) = selector_mut(&mut command) {
+        *selector = BrokerSelector::Ids(resolve(selector)?);
+    }
+    Ok(command)
+}

@@ -1,0 +1,323 @@
+//! Completes an unfinished line: commands, options, and names in the cluster.
+//!
+//! Invariants: each completion starts with the typed text, ignoring ASCII case; ranking and fuzzy search belong to the
+//! console. For an empty or invalid line the result can be empty, never wrong.
+//!
+//! Not here: the names in the cluster, which the host provides ([`CompletionSource`]).
+
+use super::access::resource_type_name;
+use super::help::COMMAND_TREE;
+use super::predicate::{GroupMetric, SUBJECTS};
+use super::values::{Bug, CLIENTS};
+use kafkarium_engine::access::acl::{Operation, ResourceType};
+
+/// What can stand at the end of an unfinished line.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Completion {
+    /// Byte offset in the line from which a value replaces the text.
+    pub from: usize,
+    /// Name of the argument that stands there: `BROKER`. Empty while a command's own words are typed.
+    pub argument: String,
+    /// The values, best first.
+    pub values: Vec<CompletionValue>,
+    /// Another value can stand there as well: a group that does not exist yet.
+    pub allows_other: bool,
+}
+
+/// A value for an argument.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct CompletionValue {
+    /// What is typed.
+    pub text: String,
+    /// Its state in a word or two: `already dead`, `leads 8`.
+    pub note: String,
+    /// It would be refused now.
+    pub is_rejected: bool,
+}
+use kafka_protocol::messages::ApiKey;
+
+/// Provides the names that exist in a cluster, for completion.
+pub trait CompletionSource {
+    /// Brokers: `2`, `already dead`.
+    fn brokers(&self) -> Vec<CompletionValue>;
+    /// Topics that start so.
+    fn topics(&self, start: &str) -> Vec<CompletionValue>;
+    /// Partitions that start so: `orders-0`.
+    fn partitions(&self, start: &str) -> Vec<CompletionValue>;
+    /// Consumer groups that start so.
+    fn groups(&self, start: &str) -> Vec<CompletionValue>;
+    /// Transactional ids that start so.
+    fn transactional_ids(&self, start: &str) -> Vec<CompletionValue>;
+    /// Settings of Kafka's that start so: `retention.ms`.
+    fn settings(&self, start: &str) -> Vec<CompletionValue>;
+}
+
+/// Completes the last word of a line.
+pub fn complete(line: &str, names: &dyn CompletionSource) -> Completion {
+    let from = line.rfind(char::is_whitespace).map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
+    let typed = &line[from..];
+    let before: Vec<&str> = line[..from].split_whitespace().collect();
+    let (argument, values) = candidates(&before, typed, names);
+    let starts =
+        |value: &CompletionValue| value.text.get(..typed.len()).is_some_and(|start| start.eq_ignore_ascii_case(typed));
+    let mut values: Vec<_> = values.into_iter().filter(starts).collect();
+    // Nobody who looks for a topic means one of the cluster's own first.
+    values.sort_by_key(|value| value.text.starts_with("__"));
+    // Whoever reads as a member of a group that nobody knows creates it.
+    let allows_other = argument == "--group";
+    Completion { from, argument, values, allows_other }
+}
+
+/// The name of the argument that `typed` begins, and everything that can stand there after the words `before`.
+fn candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -> (String, Vec<CompletionValue>) {
+    let mut verb = &*COMMAND_TREE;
+    let mut arguments = before;
+    while let [word, rest @ ..] = arguments {
+        match verb.find_subcommand(word) {
+            Some(next) => (verb, arguments) = (next, rest),
+            None => break,
+        }
+    }
+    if verb.has_subcommands() && arguments.is_empty() {
+        let mut values: Vec<_> =
+            verb.get_subcommands().filter(|verb| verb.get_name() != "help").map(verb_value).collect();
+        if verb.get_positionals().next().is_some() {
+            values.extend(argument_values(verb, arguments, typed, names).1);
+        }
+        (String::new(), values)
+    } else {
+        argument_values(verb, arguments, typed, names)
+    }
+}
+
+fn verb_value(verb: &clap::Command) -> CompletionValue {
+    let note = verb.get_about().map(ToString::to_string).unwrap_or_default();
+    CompletionValue { text: verb.get_name().to_owned(), note, is_rejected: false }
+}
+
+fn plain_value(text: &str) -> CompletionValue {
+    CompletionValue { text: text.to_owned(), ..CompletionValue::default() }
+}
+
+/// The name of the argument that stands at the end, and its values.
+fn argument_values(
+    verb: &clap::Command,
+    before: &[&str],
+    typed: &str,
+    names: &dyn CompletionSource,
+) -> (String, Vec<CompletionValue>) {
+    let flags = || verb.get_arguments().filter(|argument| argument.get_long().is_some() && argument.get_id() != "help");
+    if typed.starts_with('-') {
+        let value = |flag: &clap::Arg| CompletionValue {
+            text: format!("--{}", flag.get_long().unwrap_or_default()),
+            note: flag.get_help().map(ToString::to_string).unwrap_or_default(),
+            is_rejected: false,
+        };
+        return (String::new(), flags().map(value).collect());
+    }
+    let long = |word: &str| word.strip_prefix("--").map(str::to_owned);
+    if let Some(flag) = before.last().and_then(|word| long(word))
+        && let Some(flag) = flags().find(|argument| argument.get_long() == Some(&flag))
+        && flag.get_action().takes_values()
+    {
+        let name = value_name(flag);
+        return (
+            format!("--{}", flag.get_long().unwrap_or_default()),
+            argument_candidates(&name, flag, &[], typed, names),
+        );
+    }
+    // Positional words said so far; a flag ends the words of BROKER and CONDITION.
+    let given: Vec<&str> = before.iter().copied().take_while(|word| !word.starts_with('-')).collect();
+    let mut positionals = verb.get_positionals();
+    let Some(first) = positionals.next() else { return (String::new(), Vec::new()) };
+    let takes_many = |argument: &clap::Arg| argument.get_num_args().is_some_and(|range| range.max_values() > 1);
+    // The first that has room: one that takes several words takes all that follow.
+    let mut index = 0;
+    let argument = std::iter::once(first).chain(positionals).find(|argument| {
+        let is_it = takes_many(argument) || index == given.len();
+        index += usize::from(!is_it);
+        is_it
+    });
+    match argument {
+        Some(argument) => {
+            let name = value_name(argument);
+            let given = if takes_many(argument) { &given[index..] } else { &given };
+            let values = argument_candidates(&name, argument, given, typed, names);
+            (name, values)
+        }
+        None => (String::new(), Vec::new()),
+    }
+}
+
+fn value_name(argument: &clap::Arg) -> String {
+    match argument.get_value_names() {
+        Some([name, ..]) => name.to_string(),
+        _ => argument.get_id().as_str().to_uppercase(),
+    }
+}
+
+/// Whether a condition can compare such a number of a group.
+fn is_group_metric(word: &str) -> bool {
+    GroupMetric::NAMES.iter().any(|(known, _)| *known == word)
+}
+
+const COMPARISONS: [&str; 6] = ["=", "!=", "<", "<=", ">", ">="];
+
+/// The candidates for an argument, after those of its words that are typed already.
+fn argument_candidates(
+    name: &str,
+    argument: &clap::Arg,
+    given: &[&str],
+    typed: &str,
+    names: &dyn CompletionSource,
+) -> Vec<CompletionValue> {
+    let words = |words: &[&str]| words.iter().map(|word| plain_value(word)).collect::<Vec<_>>();
+    match (name, given) {
+        ("BROKER", []) => {
+            let mut values = names.brokers();
+            values.extend(words(&["leader", "controller", "coordinator", "killed"]));
+            values
+        }
+        ("BROKER", ["coordinator"]) => words(&["of"]),
+        ("BROKER", ["coordinator", "of"]) => names.groups(typed),
+        ("BROKER", ["leader"]) => words(&["of"]),
+        ("BROKER", ["leader", "of"]) => names.partitions(typed),
+        ("BROKER", ["leader" | "coordinator" | "controller" | "killed", ..]) => Vec::new(),
+        ("BROKER" | "ID" | "IDS", _) => names.brokers(),
+        ("BUG", _) => Bug::names().map(plain_value).collect(),
+        ("LINK", _) => {
+            let mut values = names.brokers();
+            values.push(plain_value(CLIENTS));
+            values
+        }
+        ("CONDITION", []) => words(&SUBJECTS),
+        ("CONDITION", ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start"]) => {
+            names.partitions(typed)
+        }
+        ("CONDITION", ["state" | "committed"]) => names.groups(typed),
+        ("CONDITION", [count]) if is_group_metric(count) => names.groups(typed),
+        ("CONDITION", ["reads" | "writes"]) => names.topics(typed),
+        ("CONDITION", ["reads" | "writes", _]) => words(&["=", "!="]),
+        ("CONDITION", ["reads" | "writes", _, _]) => names.groups(typed),
+        ("CONDITION", ["committed", _]) => names.partitions(typed),
+        ("CONDITION", ["state", _]) => words(&["=", "!="]),
+        ("CONDITION", ["state", _, _]) => words(&["stable", "rebalancing", "empty"]),
+        ("CONDITION", ["leader" | "isr" | "replicas", _] | ["controller"]) => words(&["=", "!="]),
+        ("CONDITION", ["leader" | "isr" | "replicas", _, _] | ["controller", _]) => {
+            let mut values = names.brokers();
+            values.push(plain_value("none"));
+            values
+        }
+        ("CONDITION", [count, _]) if is_group_metric(count) => words(&COMPARISONS),
+        ("CONDITION", [_] | ["committed", _, _] | ["epoch" | "high-watermark" | "log-end" | "log-start", _]) => {
+            words(&COMPARISONS)
+        }
+        ("MESSAGE", []) => words(&["request", "response"]),
+        ("MESSAGE", [_]) => words(&["of"]),
+        ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_value(&format!("{key:?}"))).collect(),
+        ("ENTITY", []) => words(&["topic", "group", "broker", "brokers", "client-metrics"]),
+        ("ENTITY", ["topic"]) => names.topics(typed),
+        ("ENTITY", ["group"]) => names.groups(typed),
+        ("ENTITY", ["broker"]) => names.brokers(),
+        ("RESOURCE", []) => ResourceType::ALL.iter().map(|kind| plain_value(resource_type_name(*kind))).collect(),
+        ("RESOURCE", ["topic"]) => names.topics(typed),
+        ("RESOURCE", ["group"]) => names.groups(typed),
+        ("RESOURCE", ["transactional-id"]) => names.transactional_ids(typed),
+        ("OPERATION", _) => Operation::ALL.iter().map(|operation| plain_value(operation.name())).collect(),
+        ("TOPIC", _) => names.topics(typed),
+        ("GROUP", _) => names.groups(typed),
+        ("PARTITION", _) => names.partitions(typed),
+        ("TRANSACTIONAL-ID", _) => names.transactional_ids(typed),
+        ("KEY" | "KEY=VALUE", _) => names.settings(typed),
+        ("ACKS", _) => words(&["all", "1", "0"]),
+        ("WHERE", _) => words(&["earliest", "latest"]),
+        ("SPEED", _) => words(&["1", "0.5", "0.25", "0.1"]),
+        ("NAME", _) if argument.get_id() == "name" && argument.is_positional() => {
+            words(&["dark", "light", "high-contrast", "mono"])
+        }
+        _ => argument.get_possible_values().iter().map(|value| plain_value(value.get_name())).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct FakeSource;
+
+    impl CompletionSource for FakeSource {
+        fn brokers(&self) -> Vec<CompletionValue> {
+            vec![plain_value("1"), plain_value("2"), plain_value("3")]
+        }
+        fn topics(&self, _: &str) -> Vec<CompletionValue> {
+            vec![plain_value("__consumer_offsets"), plain_value("clicks"), plain_value("orders")]
+        }
+        fn partitions(&self, _: &str) -> Vec<CompletionValue> {
+            vec![plain_value("orders-0"), plain_value("orders-1")]
+        }
+        fn groups(&self, start: &str) -> Vec<CompletionValue> {
+            vec![plain_value("orders-app")].into_iter().filter(|group| group.text.starts_with(start)).collect()
+        }
+        fn transactional_ids(&self, _: &str) -> Vec<CompletionValue> {
+            vec![plain_value("transfers")]
+        }
+        fn settings(&self, _: &str) -> Vec<CompletionValue> {
+            vec![plain_value("retention.ms")]
+        }
+    }
+
+    fn completions(line: &str) -> (String, Vec<String>) {
+        let completion = complete(line, &FakeSource);
+        assert!(line.is_char_boundary(completion.from));
+        (completion.argument, completion.values.into_iter().map(|value| value.text).collect())
+    }
+
+    fn texts(line: &str) -> Vec<String> {
+        completions(line).1
+    }
+
+    #[test]
+    fn verbs_then_arguments_then_flags() {
+        assert_eq!(texts("ki"), ["kill"]);
+        assert!(texts("").contains(&"topic".to_owned()));
+        assert_eq!(texts("topic cr"), ["create"]);
+        assert_eq!(
+            completions("kill "),
+            (
+                "BROKER".to_owned(),
+                ["1", "2", "3", "leader", "controller", "coordinator", "killed"].map(String::from).to_vec()
+            )
+        );
+        assert_eq!(texts("kill leader "), ["of"]);
+        assert_eq!(texts("kill leader of o"), ["orders-0", "orders-1"]);
+        assert_eq!(texts("topic describe o"), ["orders"]);
+        assert_eq!(completions("topic create o"), ("NEW-TOPIC".to_owned(), vec![]), "a new name is none that exists");
+        assert_eq!(texts("topic delete "), ["clicks", "orders", "__consumer_offsets"]);
+        assert_eq!(texts("topics create orders --part"), ["--partitions"]);
+        assert_eq!(texts("wait isr orders-0 "), ["=", "!="]);
+        assert_eq!(texts("wait isr orders-0 = n"), ["none"]);
+        assert_eq!(texts("wait alive "), ["=", "!=", "<", "<=", ">", ">="]);
+        assert_eq!(texts("drop next response of prod"), ["Produce"]);
+        assert_eq!(texts("produce orders --acks "), ["all", "1", "0"]);
+        assert_eq!(texts("link cut 1 c"), ["clients"]);
+        assert_eq!(texts("group reset o"), ["orders-app"]);
+        assert_eq!(texts("group reset orders-app o"), ["orders"]);
+        assert_eq!(texts("consume orders --group o"), ["orders-app"]);
+        assert_eq!(texts("consume orders --reset l"), ["latest"]);
+        assert_eq!(texts("transaction abort t"), ["transfers"]);
+        assert_eq!(texts("acl add app Wr"), ["Write"]);
+        assert_eq!(texts("acl explain app Write t"), ["topic", "transactional-id"]);
+        assert_eq!(texts("acl explain app Write topic o"), ["orders"]);
+        assert_eq!(texts("acl list group o"), ["orders-app"]);
+        assert_eq!(texts("mouse o"), ["on", "off"]);
+        assert_eq!(texts("theme hi"), ["high-contrast"]);
+    }
+
+    #[test]
+    fn nonsense_is_completed_with_nothing() {
+        assert_eq!(texts("bogus 1 2 "), Vec::<String>::new());
+        assert_eq!(texts("heal "), Vec::<String>::new());
+        assert_eq!(texts("kill é"), Vec::<String>::new());
+        assert_eq!(texts("kill\u{3000}"), ["1", "2", "3", "leader", "controller", "coordinator", "killed"]);
+    }
+}

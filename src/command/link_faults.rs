@@ -1,0 +1,370 @@
+//! Decides what happens to a message between brokers, or between a broker and a client, with the active faults.
+//!
+//! A link has one direction and behaves like a TCP connection: messages keep their order when they are delayed. If a
+//! link reorders, the sender opens a new connection: messages on the old one arrive late, after newer ones, and a
+//! repeated request arrives twice. This module only decides; the host delivers the message, now, later or never.
+//!
+//! Invariants: the same calls with the same random numbers return the same decisions. Without faults a message is
+//! delivered at once.
+//!
+//! Not here: threads, clocks, and the reaction of the receiver.
+
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// A directed link: sender and receiver.
+pub type Link = (BrokerId, BrokerId);
+
+/// The end of a broker's links to all its clients. In Kafka's protocol the replica id -1 is a client's too.
+pub const CLIENTS: BrokerId = BrokerId(-1);
+
+/// A packet lost on a client's connection is sent again after this time, then after twice that, and so on: the
+/// connection is TCP (the least that Linux waits, `TCP_RTO_MIN`).
+const RETRANSMIT: Duration = Duration::from_millis(200);
+/// The most consecutive losses: after 25 seconds every packet arrives.
+const MAX_LOSSES: u32 = 7;
+/// The longest delay of a message on a throttled link: a connection's buffers hold no more, and the sender of further messages waits
+/// for space.
+const BACKLOG_MAX: Duration = Duration::from_secs(5);
+
+/// How long an overtaken message takes, in milliseconds: from less than any timeout to more than most.
+const OVERTAKEN_MS_MIN: u64 = 300;
+const OVERTAKEN_MS_MAX: u64 = 4_000;
+
+/// The size of a message's header and fields on a throttled link, in bytes.
+const MESSAGE_OVERHEAD_BYTES: u64 = 100;
+
+/// The faults of a link.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkFaults {
+    /// Every message is lost.
+    pub is_cut: bool,
+    /// The delay of every message.
+    pub delay: Duration,
+    /// The most random delay in addition.
+    pub jitter: Duration,
+    /// How many of a million messages are lost.
+    pub loss_per_million: u32,
+    /// How many of a million messages are overtaken by later ones.
+    pub reordered_per_million: u32,
+    /// Messages wait until the link is released.
+    pub is_held: bool,
+    /// The throughput, in bytes per second.
+    pub bytes_per_s: Option<u64>,
+}
+
+/// What happens to a message.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Delivery {
+    /// It arrives now.
+    Now(PeerMessage),
+    /// It arrives at this moment.
+    At(Instant, PeerMessage),
+    /// It arrives at this moment, and later messages arrive before it.
+    Overtaken(Instant, PeerMessage),
+    /// The link holds it until it is released.
+    Held,
+    Lost,
+}
+
+impl LinkFaults {
+    /// Whether no bytes pass on a connection: it keeps them, and continues when the fault has ended.
+    pub fn is_stopped(&self) -> bool {
+        self.is_cut || self.is_held
+    }
+
+    /// The extra delay of the next message if later ones overtake it.
+    fn reorder_delay(&self, rng: &mut Prng) -> Option<Duration> {
+        let share = u64::from(self.reordered_per_million);
+        let is_one = share > 0 && rng.below(1_000_000) < share;
+        is_one.then(|| Duration::from_millis(rng.range(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
+    }
+}
+
+/// A number of messages to lose.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DropRule {
+    /// Responses or requests.
+    pub of_responses: bool,
+    /// The API's name (`Fetch`).
+    pub api: String,
+    /// Only messages from this broker.
+    pub sender: Option<BrokerId>,
+    /// How many more.
+    pub remaining: u32,
+}
+
+#[derive(Debug, Clone, Default)]
+struct LinkState {
+    faults: LinkFaults,
+    held: VecDeque<PeerMessage>,
+    /// No message arrives before this moment, so that the order is kept.
+    not_before: Instant,
+    /// The end of the current transmission on a throttled link.
+    busy_until: Instant,
+    /// Messages lost since the link was last healthy.
+    lost: u64,
+}
+
+/// All links of a cluster.
+#[derive(Debug, Clone, Default)]
+pub struct Links {
+    states: BTreeMap<Link, LinkState>,
+    drops: Vec<DropRule>,
+}
+
+impl Links {
+    /// Whether every message is delivered at once: then the host need not call this module.
+    pub fn are_healthy(&self, now: Instant) -> bool {
+        self.drops.is_empty()
+            && self.states.values().all(|state| state.faults == LinkFaults::default() && state.not_before <= now)
+    }
+
+    pub fn faults(&self, link: Link) -> LinkFaults {
+        self.states.get(&link).map(|state| state.faults).unwrap_or_default()
+    }
+
+    /// Every link with a fault.
+    pub fn faulty(&self) -> impl Iterator<Item = (Link, LinkFaults)> {
+        let faulty = self.states.iter().filter(|(_, state)| state.faults != LinkFaults::default());
+        faulty.map(|(link, state)| (*link, state.faults))
+    }
+
+    /// The number of messages that a link holds.
+    pub fn held_count(&self, link: Link) -> usize {
+        self.states.get(&link).map_or(0, |state| state.held.len())
+    }
+
+    /// The number of messages lost on a link since it was last healthy.
+    pub fn lost_count(&self, link: Link) -> u64 {
+        self.states.get(&link).map_or(0, |state| state.lost)
+    }
+
+    /// Changes the faults of a link. Returns the messages that it no longer holds; a cut link loses them.
+    pub fn update_faults(&mut self, link: Link, change: impl FnOnce(&mut LinkFaults)) -> Vec<PeerMessage> {
+        let state = self.states.entry(link).or_default();
+        change(&mut state.faults);
+        if state.faults == LinkFaults::default() {
+            state.lost = 0;
+        }
+        let released = if state.faults.is_held { Vec::new() } else { state.held.drain(..).collect() };
+        if state.faults.is_cut { Vec::new() } else { released }
+    }
+
+    /// Loses the next messages of a kind.
+    pub fn drop_next(&mut self, drops: DropRule) {
+        self.drops.push(drops);
+    }
+
+    /// The messages that are still to be lost.
+    pub fn drops(&self) -> &[DropRule] {
+        &self.drops
+    }
+
+    /// Ends the losses of [`Links::drop_next`].
+    pub fn clear_drops(&mut self) {
+        self.drops.clear();
+    }
+
+    /// Whether this message is to be lost; if so, counts it. `by` is the sender.
+    pub fn consume_drop(&mut self, by: BrokerId, is_response: bool, api: &str) -> bool {
+        let fits = |drops: &DropRule| {
+            drops.of_responses == is_response && drops.api == api && drops.sender.is_none_or(|broker| broker == by)
+        };
+        let Some(at) = self.drops.iter().position(fits) else { return false };
+        self.drops[at].remaining -= 1;
+        if self.drops[at].remaining == 0 {
+            self.drops.remove(at);
+        }
+        true
+    }
+
+    /// Later messages on a link arrive after this moment: behind a message that the host delayed.
+    pub fn queue_behind(&mut self, link: Link, at: Instant) {
+        let state = self.states.entry(link).or_default();
+        state.not_before = state.not_before.max(at);
+    }
+
+    /// Resets a broker's connections: messages in transit are lost.
+    pub fn reset(&mut self, broker: BrokerId) {
+        for ((from, to), state) in &mut self.states {
+            if *from == broker || *to == broker {
+                state.held.clear();
+                (state.not_before, state.busy_until) = (Instant::ZERO, Instant::ZERO);
+            }
+        }
+    }
+
+    /// Decides the fate of a message.
+    pub fn send(&mut self, link: Link, message: PeerMessage, now: Instant, rng: &mut Prng) -> Delivery {
+        let (is_response, api) = match &message.body {
+            PeerBody::Request(request) => (false, request.api_name()),
+            PeerBody::Response(response) => (true, response.api_name()),
+        };
+        if self.consume_drop(link.0, is_response, api) {
+            return Delivery::Lost;
+        }
+        let Some(state) = self.states.get_mut(&link) else { return Delivery::Now(message) };
+        let faults = state.faults;
+        let is_lost = faults.loss_per_million > 0 && rng.below(1_000_000) < u64::from(faults.loss_per_million);
+        if faults.is_cut || is_lost {
+            state.lost += 1;
+            return Delivery::Lost;
+        }
+        if faults.is_held {
+            state.held.push_back(message);
+            return Delivery::Held;
+        }
+        if let Some(late) = faults.reorder_delay(rng) {
+            return Delivery::Overtaken(now + late, message);
+        }
+        let at = state.arrival_time(estimated_size(&message), now, rng).max(state.not_before);
+        state.not_before = at;
+        if at <= now { Delivery::Now(message) } else { Delivery::At(at, message) }
+    }
+
+    /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
+    /// connection keeps its bytes.
+    pub fn arrival_time(&mut self, link: Link, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+        let Some(state) = self.states.get_mut(&link) else { return now };
+        let mut at = state.arrival_time(bytes, now, rng);
+        let share = u64::from(state.faults.loss_per_million);
+        for losses in 0..MAX_LOSSES {
+            if share == 0 || rng.below(1_000_000) >= share {
+                break;
+            }
+            at = at + RETRANSMIT * (1 << losses);
+        }
+        // The connection keeps its order. Its client closes it, and the next one is faster.
+        at + state.faults.reorder_delay(rng).unwrap_or_default()
+    }
+}
+
+impl LinkState {
+    /// When a message arrives that is not lost, without regard to the order.
+    fn arrival_time(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+        let mut at = now + self.faults.delay;
+        let jitter_ns = u64::try_from(self.faults.jitter.as_nanos()).unwrap_or(u64::MAX);
+        if jitter_ns > 0 {
+            at = at + Duration::from_nanos(rng.range(0, jitter_ns));
+        }
+        if let Some(rate) = self.faults.bytes_per_s {
+            let nanoseconds = bytes.saturating_mul(1_000_000_000) / rate.max(1);
+            let busy_until = self.busy_until.max(now) + Duration::from_nanos(nanoseconds);
+            self.busy_until = busy_until.min(now + BACKLOG_MAX);
+            at = at.max(self.busy_until);
+        }
+        at
+    }
+}
+
+/// The approximate size of a message on the network, in bytes.
+pub fn estimated_size(message: &PeerMessage) -> u64 {
+    let bytes: usize = match &message.body {
+        PeerBody::Response(PeerResponse::ReplicaFetch(response)) => response
+            .partitions
+            .iter()
+            .flat_map(|partition| &partition.batches)
+            .map(kafkarium_protocol::batch::Batch::size)
+            .sum(),
+        PeerBody::Response(PeerResponse::QuorumFetch(response)) => {
+            response.batches.iter().map(kafkarium_protocol::batch::Batch::size).sum()
+        }
+        PeerBody::Response(PeerResponse::FetchSnapshot(response)) => response.bytes.len(),
+        PeerBody::Request(PeerRequest::ReplicaFetch(request)) => request.partitions.len() * 40,
+        _ => 0,
+    };
+    MESSAGE_OVERHEAD_BYTES + u64::try_from(bytes).unwrap_or(u64::MAX / 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
+
+    const LINK: Link = (BrokerId(1), BrokerId(2));
+
+    fn message(n: u64) -> PeerMessage {
+        let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
+        PeerMessage { correlation_id: n, cause: None, body: PeerBody::Request(PeerRequest::BeginQuorumEpoch(body)) }
+    }
+
+    fn at(ms: u64) -> Instant {
+        Instant::from_millis(ms)
+    }
+
+    #[test]
+    fn order_is_kept_when_a_delay_ends() {
+        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        assert!(links.are_healthy(at(0)));
+        links.update_faults(LINK, |faults| faults.delay = Duration::from_millis(50));
+        assert_eq!(links.send(LINK, message(1), at(0), &mut rng), Delivery::At(at(50), message(1)));
+        links.update_faults(LINK, |faults| *faults = LinkFaults::default());
+        assert!(!links.are_healthy(at(10)));
+        assert_eq!(links.send(LINK, message(2), at(10), &mut rng), Delivery::At(at(50), message(2)));
+        assert_eq!(links.send(LINK, message(3), at(60), &mut rng), Delivery::Now(message(3)));
+        assert!(links.are_healthy(at(60)));
+    }
+
+    #[test]
+    fn what_is_held_comes_out_in_order_and_a_cut_loses_it() {
+        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        links.update_faults(LINK, |faults| faults.is_held = true);
+        for n in 0..2 {
+            assert_eq!(links.send(LINK, message(n), at(0), &mut rng), Delivery::Held);
+        }
+        assert_eq!(links.held_count(LINK), 2);
+        assert_eq!(links.update_faults(LINK, |faults| faults.is_held = false), [message(0), message(1)]);
+        links.update_faults(LINK, |faults| faults.is_cut = true);
+        assert_eq!(links.send(LINK, message(3), at(0), &mut rng), Delivery::Lost);
+        assert_eq!((links.lost_count(LINK), links.lost_count((LINK.1, LINK.0))), (1, 0));
+        assert_eq!(links.send((LINK.1, LINK.0), message(4), at(0), &mut rng), Delivery::Now(message(4)));
+    }
+
+    #[test]
+    fn clients_frames_come_late_and_none_is_lost() {
+        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        let link = (CLIENTS, BrokerId(1));
+        assert_eq!(links.arrival_time(link, 1_000, at(5), &mut rng), at(5));
+        links.update_faults(link, |faults| faults.loss_per_million = 1_000_000);
+        let late = Duration::from_millis(200 * 127);
+        assert_eq!(links.arrival_time(link, 1_000, at(5), &mut rng), at(5) + late, "seven times lost, sent again");
+        links.update_faults(link, |faults| *faults = LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
+        assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(505));
+        assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(1_005), "behind what is under way");
+    }
+
+    #[test]
+    fn what_is_overtaken_holds_nothing_up() {
+        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        links.update_faults(LINK, |faults| faults.reordered_per_million = 1_000_000);
+        let Delivery::Overtaken(late, first) = links.send(LINK, message(1), at(0), &mut rng) else {
+            panic!("in order")
+        };
+        assert!((at(OVERTAKEN_MS_MIN)..=at(OVERTAKEN_MS_MAX)).contains(&late));
+        assert_eq!(first, message(1));
+        links.update_faults(LINK, |faults| *faults = LinkFaults::default());
+        assert_eq!(links.send(LINK, message(2), at(1), &mut rng), Delivery::Now(message(2)));
+        let link = (CLIENTS, BrokerId(1));
+        links.update_faults(link, |faults| faults.reordered_per_million = 1_000_000);
+        assert!(links.arrival_time(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
+    }
+
+    #[test]
+    fn a_throttle_spaces_messages_and_drops_are_counted() {
+        let (mut links, mut rng) = (Links::default(), Prng::new(1));
+        links.update_faults(LINK, |faults| faults.bytes_per_s = Some(1_000));
+        assert_eq!(links.send(LINK, message(1), at(0), &mut rng), Delivery::At(at(100), message(1)));
+        assert_eq!(links.send(LINK, message(2), at(0), &mut rng), Delivery::At(at(200), message(2)));
+        let api = "BeginQuorumEpoch".to_owned();
+        links.drop_next(DropRule { of_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
+        assert!(!links.consume_drop(BrokerId(2), false, "BeginQuorumEpoch"));
+        assert_eq!(links.send(LINK, message(3), at(0), &mut rng), Delivery::Lost);
+        assert!(links.drops().is_empty());
+    }
+}

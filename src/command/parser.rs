@@ -1,0 +1,176 @@
+//! Parses a line or a list of words into a [`Command`].
+//!
+//! Invariants: a line is split as in a POSIX shell (quotes, backslashes, comments after `#`). The error for an unknown
+//! command suggests the most similar one, or else lists all. An error is one sentence, with the usage if it helps.
+//!
+//! Not here: the commands.
+
+use super::Command;
+use super::help::{COMMAND_TREE, command_names, grammar};
+use clap::FromArgMatches;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use kafkarium_engine::controller::secrets;
+use std::str::FromStr;
+use std::sync::{LazyLock, Mutex, PoisonError};
+
+/// Why a line is no command.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ParseError {
+    /// Nothing was said.
+    #[error("no command")]
+    Empty,
+    /// A quote is not closed.
+    #[error("a quote is not closed")]
+    UnclosedQuote,
+    /// Help was asked for: this is it.
+    #[error("{0}")]
+    Help(String),
+    /// No such verb.
+    #[error("no such command `{verb}`: {}", unknown_command_hint(verb, nearest))]
+    UnknownCommand {
+        /// What was said.
+        verb: String,
+        /// The one that may be meant; empty if none is near.
+        nearest: String,
+    },
+    /// The verb is known, its arguments are wrong.
+    #[error("{reason}")]
+    Usage {
+        /// What is wrong, in a sentence.
+        reason: String,
+        /// How it is meant: `kill <BROKER>...`. Empty where that says nothing.
+        usage: String,
+    },
+}
+
+/// Splits a line into words.
+pub fn split_words(line: &str) -> Result<Vec<String>, ParseError> {
+    shlex::split(line).ok_or(ParseError::UnclosedQuote)
+}
+
+/// Parses one line.
+pub fn parse_line(line: &str) -> Result<Command, ParseError> {
+    parse_words(&split_words(line)?)
+}
+
+/// Parses the words of one command.
+pub fn parse_words(words: &[String]) -> Result<Command, ParseError> {
+    if words.is_empty() {
+        return Err(ParseError::Empty);
+    }
+    // Built once: that takes a hundred times as long as to parse a line.
+    static GRAMMAR: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| Mutex::new(grammar()));
+    let grammar = &mut *GRAMMAR.lock().unwrap_or_else(PoisonError::into_inner);
+    let matches = grammar.try_get_matches_from_mut(words).map_err(|error| from_clap_error(error, words, grammar))?;
+    Command::from_arg_matches(&matches).map_err(|error| from_clap_error(error.format(grammar), words, grammar))
+}
+
+/// A line as it may be kept and shown, in a history, a recording or a saved demo: without a broker's secrets.
+pub fn redact_line(line: &str) -> String {
+    let Ok(command) = parse_line(line) else {
+        // Whoever has mistyped the verb has typed the password all the same.
+        let secret = ["password=", "jaas.config=", "keystore.key=", "secret="]
+            .iter()
+            .filter_map(|name| line.find(name).map(|at| at + name.len()));
+        return secret.min().map_or_else(|| line.to_owned(), |end| format!("{}{}", &line[..end], secrets::HIDDEN));
+    };
+    let hidden = command.clone().redacted();
+    if hidden == command { line.to_owned() } else { hidden.to_string() }
+}
+
+impl FromStr for Command {
+    type Err = ParseError;
+    fn from_str(line: &str) -> Result<Command, ParseError> {
+        parse_line(line)
+    }
+}
+
+/// Turns clap's error into ours.
+fn from_clap_error(error: clap::Error, words: &[String], grammar: &clap::Command) -> ParseError {
+    match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            ParseError::Help(error.render().to_string().trim_end().to_owned())
+        }
+        ErrorKind::InvalidSubcommand => {
+            let typed = match error.get(ContextKind::InvalidSubcommand) {
+                Some(ContextValue::String(verb)) => verb.clone(),
+                _ => words[0].clone(),
+            };
+            let noun: Vec<&str> = words.iter().map(String::as_str).take_while(|word| *word != typed).collect();
+            let verb = noun.iter().copied().chain([typed.as_str()]).collect::<Vec<_>>().join(" ");
+            let next = words.get(noun.len() + 1).map(String::as_str);
+            ParseError::UnknownCommand { nearest: nearest_command(&verb, next, grammar), verb }
+        }
+        _ => {
+            let text = error.render().to_string();
+            let reason = text.split("\n\n").next().unwrap_or(&text).trim().trim_start_matches("error: ");
+            let usage = text.lines().find_map(|line| line.trim().strip_prefix("Usage: ")).unwrap_or_default();
+            ParseError::Usage { reason: one_line(reason), usage: usage.trim().to_owned() }
+        }
+    }
+}
+
+/// A reason of several lines in one.
+fn one_line(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The words that other tools use for a command, by the command's last word.
+const SYNONYMS: &[(&str, &[&str])] = &[
+    ("alter", &["change", "edit", "modify", "set", "update"]),
+    ("create", &["add", "make", "new"]),
+    ("delete", &["destroy", "drop", "remove"]),
+    ("describe", &["get", "info", "inspect", "show", "status"]),
+    ("config alter", &["set"]),
+    ("drain", &["decommission", "demote", "evacuate"]),
+    ("heal", &["fix", "repair"]),
+    ("reassign start", &["move"]),
+    ("spread", &["balance", "rebalance", "redistribute"]),
+    ("remove", &["decommission", "delete", "drop"]),
+];
+
+/// The hint in the error for an unknown command.
+fn unknown_command_hint(verb: &str, nearest: &str) -> String {
+    if !nearest.is_empty() {
+        return format!("did you mean `{nearest}`?");
+    }
+    let noun = verb.split_once(' ').map_or("", |(noun, _)| noun);
+    let Some(found) = COMMAND_TREE.find_subcommand(noun) else { return "`help` lists them".to_owned() };
+    let verbs = found.get_subcommands().map(clap::Command::get_name).filter(|verb| *verb != "help");
+    format!("`{noun}` has {}", verbs.collect::<Vec<_>>().join(", "))
+}
+
+/// The command that is probably meant: a synonym, or the one with the most similar spelling. The last word alone
+/// counts too, so `cut` finds `link cut`. After a known noun only its subcommands count. Empty if none is similar.
+fn nearest_command(typed: &str, next: Option<&str>, grammar: &clap::Command) -> String {
+    let typed_last = typed.rsplit(' ').next().unwrap_or(typed);
+    let with_next = next.map(|next| format!("{typed} {next}"));
+    let noun = typed.split_once(' ').and_then(|(noun, _)| grammar.find_subcommand(noun)).map(clap::Command::get_name);
+    let mut names = command_names(grammar);
+    names.retain(|name| noun.is_none_or(|noun| name.split(' ').next() == Some(noun)));
+    let is_meant = |name: &&String| {
+        let ours = noun.map_or(name.as_str(), |_| name.rsplit(' ').next().unwrap_or(name));
+        SYNONYMS.iter().any(|(verb, others)| *verb == ours && others.contains(&typed_last))
+    };
+    if let Some(meant) = names.iter().find(is_meant) {
+        return meant.clone();
+    }
+    // Of a short word no more than one letter may be wrong: `set` is no `step`.
+    let near = |typed: &str, name: &str| {
+        let allowed = 1 + typed.len() / 5;
+        // The lengths rule out most names, and every name for a long pasted text.
+        let may_be_near = typed.chars().count().abs_diff(name.chars().count()) <= allowed;
+        may_be_near.then(|| strsim::osa_distance(typed, name)).filter(|wrong| *wrong <= allowed)
+    };
+    let distance = |name: &String| {
+        let last = name.rsplit(' ').next().unwrap_or(name);
+        let longer = with_next.as_ref().and_then(|longer| near(longer, name)).map(|wrong| 2 * wrong);
+        // A near miss of the whole name wins over an equally near one of its last word.
+        [near(typed, name).map(|wrong| 2 * wrong), near(typed_last, last).map(|wrong| 2 * wrong + 1), longer]
+            .into_iter()
+            .flatten()
+            .min()
+    };
+    let nearest = names.iter().filter_map(|name| Some((distance(name)?, name))).min_by_key(|(distance, _)| *distance);
+    nearest.map_or_else(String::new, |(_, name)| name.clone())
+}

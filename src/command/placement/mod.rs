@@ -1,0 +1,208 @@
+//! Decides which broker gets which replica: pure functions of the present assignment, for commands that move partitions and for their previews.
+//!
+//! Invariants: as few replicas as possible move; if the assignment is already as requested, none does. A partition keeps its replication factor
+//! unless another one is requested. No two replicas of a partition are placed in one rack while there is a rack without any.
+//!
+//! Not here: requests to a cluster (`admin::moves`).
+
+mod balance;
+mod plan;
+#[cfg(test)]
+mod tests;
+
+pub use plan::format_bytes;
+pub use plan::{PartitionMove, ReassignmentPlan, reassign_options};
+
+use crate::values::pluralize;
+use crate::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
+use balance::Balancer;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The present state of a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionPlacement {
+    /// Its name.
+    pub partition: PartitionArg,
+    /// The replicas after the current moves, the preferred leader first.
+    pub replicas: Vec<BrokerId>,
+    pub in_sync: Vec<BrokerId>,
+    pub leader: Option<BrokerId>,
+    /// The size of a replica, in bytes, if it is known.
+    pub size_bytes: Option<u64>,
+}
+
+/// The running brokers and the current replica assignment, from which moves are planned.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterLayout {
+    /// The running brokers, and their racks.
+    pub brokers: BTreeMap<BrokerId, Option<String>>,
+    /// Every partition, ordered by name.
+    pub partitions: Vec<PartitionPlacement>,
+}
+
+/// The wanted assignment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PlacementGoal<'a> {
+    /// Evenly over some brokers, or over all that run; no topics means all.
+    Spread {
+        topics: &'a [String],
+        /// Only these brokers.
+        over: Option<&'a [BrokerId]>,
+    },
+    /// No replicas on some brokers.
+    Drain {
+        brokers: &'a [BrokerId],
+        /// Only leaders move.
+        only_leaders: bool,
+    },
+    /// A replication factor.
+    ReplicationFactor { topic: &'a str, count: usize },
+    /// These replicas.
+    Explicit { partitions: &'a [PartitionArg], to: &'a [BrokerId] },
+}
+
+impl PlacementGoal<'_> {
+    /// The assignment that a command wants; `None` if it moves nothing, or does not name the brokers yet.
+    pub fn from_command(command: &Command) -> Option<(PlacementGoal<'_>, &ReassignOptions)> {
+        let goal = match command {
+            Command::Spread { topics, .. } => PlacementGoal::Spread { topics, over: None },
+            Command::Drain { who: BrokerSelector::Ids(brokers), leaders, .. } => {
+                PlacementGoal::Drain { brokers, only_leaders: *leaders }
+            }
+            Command::Topic(TopicCommand::Replicate { name, replicas, .. }) => {
+                PlacementGoal::ReplicationFactor { topic: name, count: usize::from(*replicas) }
+            }
+            Command::Reassign(ReassignCommand::Topic { topics, to, .. }) => {
+                PlacementGoal::Spread { topics, over: Some(to) }
+            }
+            Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
+                PlacementGoal::Explicit { partitions, to }
+            }
+            _ => return None,
+        };
+        Some((goal, command.reassign_options()?))
+    }
+}
+
+impl ClusterLayout {
+    fn topic_partitions(&self, name: &str) -> Result<Vec<&PartitionPlacement>, String> {
+        let current: Vec<&PartitionPlacement> =
+            self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();
+        if current.is_empty() { Err(format!("there is no topic {name}")) } else { Ok(current) }
+    }
+
+    /// The moves to a wanted assignment, if any.
+    ///
+    /// # Errors
+    /// Why it is impossible.
+    pub fn plan(&self, goal: &PlacementGoal<'_>) -> Result<Vec<PartitionMove>, String> {
+        let placed: Vec<(&PartitionPlacement, Vec<BrokerId>)> = match goal {
+            PlacementGoal::Spread { topics, over } => self.spread(topics, *over)?,
+            PlacementGoal::Drain { brokers, only_leaders } => self.drain(brokers, *only_leaders)?,
+            PlacementGoal::ReplicationFactor { topic, count } => self.with_replication_factor(topic, *count)?,
+            PlacementGoal::Explicit { partitions, to } => {
+                let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
+                if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
+                    return Err(format!("there is no broker {unknown}"));
+                }
+                if let Some((_, twice)) = to.iter().enumerate().find(|(index, id)| to[..*index].contains(id)) {
+                    return Err(format!("broker {twice} is named twice: it can hold one copy"));
+                }
+                let find = |named: &PartitionArg| {
+                    let found = self.partitions.iter().find(|placed| placed.partition == *named);
+                    found.map(|placed| (placed, to.to_vec())).ok_or_else(|| format!("there is no partition {named}"))
+                };
+                partitions.iter().map(find).collect::<Result<_, _>>()?
+            }
+        };
+        let moves = placed.into_iter().filter(|(current, to)| current.replicas != *to);
+        Ok(moves.map(|(current, to)| PartitionMove { current: current.clone(), to }).collect())
+    }
+
+    fn spread(
+        &self,
+        topics: &[String],
+        over: Option<&[BrokerId]>,
+    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+        let mut current: Vec<&PartitionPlacement> = Vec::new();
+        for name in topics {
+            current.extend(self.topic_partitions(name)?);
+        }
+        if topics.is_empty() {
+            current.extend(&self.partitions);
+        }
+        current.sort_by(|a, b| a.partition.cmp(&b.partition));
+        current.dedup_by(|a, b| a.partition == b.partition);
+        let allowed: BTreeSet<BrokerId> = match over {
+            Some(over) => over.iter().copied().collect(),
+            None => self.brokers.keys().copied().collect(),
+        };
+        if allowed.is_empty() {
+            return Err("no broker runs".to_owned());
+        }
+        let mut table = Balancer::new(self, &current, allowed);
+        if over.is_some() {
+            let most = current.iter().max_by_key(|placed| placed.replicas.len());
+            if let Some(most) = most.filter(|most| most.replicas.len() > table.allowed.len()) {
+                let (replicas, brokers) =
+                    (pluralize(most.replicas.len(), "replica"), pluralize(table.allowed.len(), "broker"));
+                let topic = &most.partition.topic;
+                return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
+            }
+            table.move_to_allowed();
+        }
+        table.separate_racks();
+        table.balance();
+        Ok(current.into_iter().zip(table.assignments).collect())
+    }
+
+    /// In-sync replicas take over from drained leaders before data is copied: remaining replicas come first.
+    fn drain(
+        &self,
+        brokers: &[BrokerId],
+        only_leaders: bool,
+    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+        let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
+        if let Some(unknown) = brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
+            return Err(format!("there is no broker {unknown}"));
+        }
+        let others: BTreeSet<BrokerId> = self.brokers.keys().copied().filter(|id| !brokers.contains(id)).collect();
+        if others.is_empty() {
+            return Err("no other broker runs that could take over".to_owned());
+        }
+        let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
+        let mut table = Balancer::new(self, &all, others);
+        let is_touched = |placed: &PartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
+        let mut leads = BTreeMap::new();
+        for leader in all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader) {
+            *leads.entry(leader).or_default() += 1;
+        }
+        let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
+        let without =
+            |index: usize| (all[index], table.drained_assignment(index, all[index], !only_leaders, &mut leads));
+        Ok(touched.into_iter().map(without).collect())
+    }
+
+    fn with_replication_factor(
+        &self,
+        topic: &str,
+        wanted: usize,
+    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+        self.topic_partitions(topic)?;
+        let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
+        let mut table = Balancer::new(self, &all, self.brokers.keys().copied().collect());
+        let mut placed = Vec::new();
+        for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {
+            table.add_replicas(index, wanted);
+            if table.assignments[index].len() < wanted {
+                let (replicas, brokers) = (pluralize(wanted, "replica"), pluralize(self.brokers.len(), "broker"));
+                let run = if self.brokers.len() == 1 { "runs" } else { "run" };
+                return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
+            }
+            table.remove_replicas(index, current, wanted);
+            placed.push((*current, table.assignments[index].clone()));
+        }
+        Ok(placed)
+    }
+}

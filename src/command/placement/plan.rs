@@ -1,0 +1,262 @@
+//! The cost of a plan: the bytes to copy, the time with a throttle, and the partitions with fewer in-sync replicas
+//! meanwhile. Every interface shows the same sentences.
+//!
+//! Not here: the plan itself (`placement`), and its execution (`admin::moves`).
+
+use super::{ClusterLayout, PartitionPlacement};
+use crate::values::{join_ids, pluralize};
+use crate::{PartitionArg, ReassignOptions};
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// The rate of an estimate without a throttle, in bytes per second: half the rate of a hard disk, or of a network with one gigabit per second.
+const DEFAULT_RATE: u64 = 50_000_000;
+/// The most partitions that a sentence names.
+const NAMES_MAX: usize = 3;
+
+/// A change of a partition's replicas or leader.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PartitionMove {
+    /// Its present state.
+    pub current: PartitionPlacement,
+    /// Its new replicas, the preferred leader first.
+    pub to: Vec<BrokerId>,
+}
+
+impl PartitionMove {
+    /// The brokers that get a new replica.
+    pub fn added_replicas(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        self.to.iter().copied().filter(|broker| !self.current.replicas.contains(broker))
+    }
+
+    /// The broker from which it is copied.
+    fn source(&self) -> Option<BrokerId> {
+        self.current.leader.or(self.current.replicas.first().copied())
+    }
+}
+
+/// Moves, and how they are made.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReassignmentPlan {
+    /// The moves, in their order.
+    pub moves: Vec<PartitionMove>,
+    /// The most that a broker may send and receive for them, in bytes per second.
+    pub throttle: Option<u64>,
+    /// The most moves at once.
+    pub batch: usize,
+    /// What prevents copying, a sentence each.
+    pub obstacles: Vec<String>,
+}
+
+/// `1.2 GB`.
+pub fn format_bytes(bytes: u64) -> String {
+    bytesize::ByteSize::b(bytes).display().si().to_string()
+}
+
+/// `orders-0, orders-1`, `orders-0, orders-1, orders-2 and 4 more`.
+fn format_names(names: &[String]) -> String {
+    match names.len().checked_sub(NAMES_MAX) {
+        None | Some(0) => names.join(", "),
+        Some(more) => format!("{} and {more} more", names[..NAMES_MAX].join(", ")),
+    }
+}
+
+impl ReassignmentPlan {
+    /// A plan with the options of a command.
+    pub fn new(moves: Vec<PartitionMove>, moving: &ReassignOptions) -> ReassignmentPlan {
+        let batch = moving.batch.map_or(usize::MAX, |batch| usize::try_from(batch).unwrap_or(usize::MAX));
+        ReassignmentPlan { moves, throttle: moving.throttle.map(|rate| rate.0.0), batch, obstacles: Vec::new() }
+    }
+
+    /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
+    pub fn with_obstacles(self, layout: &ClusterLayout) -> ReassignmentPlan {
+        let mut absent = BTreeMap::<BrokerId, usize>::new();
+        for broker in self
+            .moves
+            .iter()
+            .flat_map(PartitionMove::added_replicas)
+            .filter(|broker| !layout.brokers.contains_key(broker))
+        {
+            *absent.entry(broker).or_default() += 1;
+        }
+        let waits = |(broker, copies): (BrokerId, usize)| {
+            let wait = if copies == 1 { "1 replica waits".to_owned() } else { format!("{copies} replicas wait") };
+            format!("Broker {broker} does not run: {wait} for it.")
+        };
+        let leaderless =
+            self.moves.iter().filter(|one| one.current.leader.is_none() && one.added_replicas().next().is_some());
+        let leaderless: Vec<String> = leaderless.map(|one| one.current.partition.to_string()).collect();
+        let have = if leaderless.len() == 1 { "has" } else { "have" };
+        let no_leader = (!leaderless.is_empty())
+            .then(|| format!("{} {have} no leader: nothing is copied until there is one.", format_names(&leaderless)));
+        ReassignmentPlan { obstacles: absent.into_iter().map(waits).chain(no_leader).collect(), ..self }
+    }
+
+    /// The number of new replicas.
+    pub fn new_replica_count(&self) -> usize {
+        self.moves.iter().map(|planned| planned.added_replicas().count()).sum()
+    }
+
+    /// The bytes to copy; `None` if a size is unknown.
+    pub fn copied_bytes(&self) -> Option<u64> {
+        let of_one = |planned: &PartitionMove| match planned.added_replicas().count() {
+            0 => Some(0),
+            copies => planned.current.size_bytes.map(|size| size.saturating_mul(copies as u64)),
+        };
+        self.moves.iter().map(of_one).sum()
+    }
+
+    /// The duration if no broker sends or receives more than `rate` bytes per second, in milliseconds. `None` if a size is unknown.
+    pub fn duration_ms(&self, rate: u64) -> Option<u64> {
+        self.copied_bytes()?;
+        let batch = self.batch.clamp(1, self.moves.len().max(1));
+        let busiest = |moves: &[PartitionMove]| {
+            let (mut sent, mut taken) = (BTreeMap::<BrokerId, u64>::new(), BTreeMap::<BrokerId, u64>::new());
+            for planned in moves {
+                let size = planned.current.size_bytes.unwrap_or(0);
+                for broker in planned.added_replicas() {
+                    planned.source().into_iter().for_each(|source| *sent.entry(source).or_default() += size);
+                    *taken.entry(broker).or_default() += size;
+                }
+            }
+            sent.into_values().chain(taken.into_values()).max().unwrap_or(0)
+        };
+        let total: u64 = self.moves.chunks(batch).map(busiest).sum();
+        Some(total.saturating_mul(1_000) / rate.max(1))
+    }
+
+    /// Partitions with too few in-sync replicas until the new ones have caught up: the present number, and the wanted one.
+    pub fn under_replicated(&self) -> Vec<(&PartitionArg, usize, usize)> {
+        let shortage = |planned: &PartitionMove| {
+            let wanted = planned.to.len();
+            let in_sync = planned.current.in_sync.len();
+            (in_sync < wanted).then_some((in_sync, wanted))
+        };
+        let short = self.moves.iter().filter_map(|planned| {
+            let (in_sync, wanted) = shortage(planned)?;
+            Some((&planned.current.partition, in_sync, wanted))
+        });
+        short.collect()
+    }
+
+    /// The number of moves and the bytes to copy, in a sentence.
+    fn describe_size(&self) -> String {
+        let all = self.moves.len();
+        let partitions = pluralize(all, "partition");
+        let verb = if all == 1 { "moves" } else { "move" };
+        match (self.new_replica_count(), self.copied_bytes()) {
+            (0, _) => format!("{partitions} {verb} without copying data: only leaders or surplus replicas change."),
+            (copies, Some(size)) => {
+                format!("{partitions} {verb}: {}, {} to copy.", pluralize(copies, "new replica"), format_bytes(size))
+            }
+            (copies, None) => {
+                let known = |planned: &PartitionMove| {
+                    planned.current.size_bytes.unwrap_or(0) * planned.added_replicas().count() as u64
+                };
+                let size = match self.moves.iter().map(known).sum() {
+                    0 => "whose size is not known".to_owned(),
+                    size => format!("{} to copy, and more of unknown size", format_bytes(size)),
+                };
+                format!("{partitions} {verb}: {}, {size}.", pluralize(copies, "new replica"))
+            }
+        }
+    }
+
+    /// The duration, in a sentence.
+    fn describe_duration(&self) -> Option<String> {
+        let rate = self.throttle.unwrap_or(DEFAULT_RATE);
+        let duration = self.duration_ms(rate).filter(|_| self.new_replica_count() > 0)?;
+        // An estimate is not exact to the millisecond.
+        let duration = format_duration(duration.div_ceil(1_000).max(1) * 1_000);
+        let shown = format!("{}/s", format_bytes(rate));
+        let at_once = match self.batch {
+            batch if batch < self.moves.len() => format!(", {batch} at once"),
+            _ => String::new(),
+        };
+        Some(match self.throttle {
+            Some(_) => format!("At {shown} per broker this takes about {duration}{at_once}."),
+            None => format!("No throttle. At {shown} per broker this takes about {duration}{at_once}."),
+        })
+    }
+
+    /// The effects of the moves, a sentence each: size, duration, and partitions with fewer in-sync replicas.
+    pub fn summary(&self) -> Vec<String> {
+        if self.moves.is_empty() {
+            return vec!["Nothing has to move.".to_owned()];
+        }
+        let short = self.under_replicated();
+        let names: Vec<String> =
+            short.iter().map(|(partition, in_sync, wanted)| format!("{partition} ({in_sync} of {wanted})")).collect();
+        let meanwhile = match names.as_slice() {
+            [] => "The old replicas stay until the new ones are in sync.".to_owned(),
+            names => format!("Until then these partitions have fewer in-sync replicas: {}.", format_names(names)),
+        };
+        let sentences = [Some(self.describe_size()), self.describe_duration(), Some(meanwhile)].into_iter().flatten();
+        sentences.chain(self.obstacles.iter().cloned()).collect()
+    }
+
+    /// The output of `--plan`: sentences, then a line per partition.
+    pub fn to_text(&self) -> String {
+        let of_one = |planned: &PartitionMove| {
+            let size = match (planned.added_replicas().count(), planned.current.size_bytes) {
+                (0, _) => "nothing to copy".to_owned(),
+                (_, None) => "size unknown".to_owned(),
+                (1, Some(size)) => format_bytes(size),
+                (copies, Some(size)) => format!("{copies} × {}", format_bytes(size)),
+            };
+            let (from, to) = (join_ids(&planned.current.replicas), join_ids(&planned.to));
+            format!("{} · replicas {from} → {to} · {size}", planned.current.partition)
+        };
+        let mut lines = self.summary();
+        lines.extend(self.moves.iter().map(of_one));
+        if !self.moves.is_empty() {
+            let options = reassign_options(self.throttle);
+            lines.push(format!(
+                "Same as kafka-reassign-partitions.sh --bootstrap-server SERVER {options} (--output json has the FILE)"
+            ));
+        }
+        lines.join("\n")
+    }
+
+    /// The same as JSON. `reassignment` is a file for Kafka's own tool.
+    pub fn to_json(&self) -> Value {
+        let ids = |ids: &[BrokerId]| ids.iter().map(|id| id.0).collect::<Vec<_>>();
+        let moves = self.moves.iter().map(|planned| {
+            json!({
+                "partition": planned.current.partition.to_string(),
+                "from": ids(&planned.current.replicas),
+                "to": ids(&planned.to),
+                "bytes": planned.current.size_bytes,
+            })
+        });
+        let short = self.under_replicated().into_iter().map(|(partition, in_sync, wanted)| {
+            json!({"partition": partition.to_string(), "in_sync": in_sync, "replicas": wanted})
+        });
+        json!({
+            "moves": moves.collect::<Vec<_>>(),
+            "bytes": self.copied_bytes(),
+            "throttle": self.throttle,
+            "takes_ms": self.duration_ms(self.throttle.unwrap_or(DEFAULT_RATE)),
+            "short": short.collect::<Vec<_>>(),
+            "reassignment": kafka_reassignment(&self.moves),
+        })
+    }
+}
+
+/// Moves as a file for `kafka-reassign-partitions.sh`.
+fn kafka_reassignment(moves: &[PartitionMove]) -> Value {
+    let partitions = moves.iter().map(|planned| {
+        let PartitionArg { topic, partition } = &planned.current.partition;
+        let replicas: Vec<i32> = planned.to.iter().map(|id| id.0).collect();
+        json!({"topic": topic, "partition": partition, "replicas": replicas})
+    });
+    json!({"version": 1, "partitions": partitions.collect::<Vec<_>>()})
+}
+
+/// The options with which `kafka-reassign-partitions.sh` does the same.
+pub fn reassign_options(throttle: Option<u64>) -> String {
+    let throttle = throttle.map(|rate| format!(" --throttle {rate}")).unwrap_or_default();
+    format!("--execute --reassignment-json-file FILE{throttle}")
+}

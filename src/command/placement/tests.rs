@@ -1,0 +1,185 @@
+//! Plans for different clusters.
+
+use super::*;
+use crate::parse_line;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+
+fn ids(ids: &[i32]) -> Vec<BrokerId> {
+    ids.iter().map(|id| BrokerId(*id)).collect()
+}
+
+fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> PartitionPlacement {
+    let partition = PartitionArg { topic: topic.to_owned(), partition: number };
+    let (replicas, in_sync) = (ids(replicas), ids(in_sync));
+    PartitionPlacement { partition, replicas, leader: in_sync.first().copied(), in_sync, size_bytes: Some(1_000_000) }
+}
+
+/// Brokers from 1 on, each in the rack of its letter; a blank means none.
+fn layout(racks: &str, partitions: Vec<PartitionPlacement>) -> ClusterLayout {
+    let racks = racks.chars().zip(1..);
+    let brokers = racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
+    ClusterLayout { brokers: brokers.collect(), partitions }
+}
+
+fn plan(layout: &ClusterLayout, line: &str) -> Result<Vec<PartitionMove>, String> {
+    let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
+    layout.plan(&PlacementGoal::from_command(&command).expect("it moves").0)
+}
+
+/// The cluster after these moves.
+fn apply_moves(layout: &ClusterLayout, moves: &[PartitionMove]) -> ClusterLayout {
+    let mut layout = layout.clone();
+    for planned in moves {
+        let place = layout.partitions.iter_mut().find(|placed| placed.partition == planned.current.partition);
+        let place = place.expect("one of them");
+        (place.replicas, place.in_sync) = (planned.to.clone(), planned.to.clone());
+        place.leader = planned.to.first().copied();
+    }
+    layout
+}
+
+/// The replicas and leaders on each broker.
+fn broker_counts(layout: &ClusterLayout, topic: &str) -> (Vec<usize>, Vec<usize>) {
+    let of_topic = || layout.partitions.iter().filter(|placed| placed.partition.topic.starts_with(topic));
+    let all = layout.brokers.keys();
+    let copies = |broker: &BrokerId| of_topic().filter(|placed| placed.replicas.contains(broker)).count();
+    let leaders = |broker: &BrokerId| of_topic().filter(|placed| placed.replicas[0] == *broker).count();
+    (all.clone().map(copies).collect(), all.map(leaders).collect())
+}
+
+#[test]
+fn a_remaining_in_sync_replica_leads_before_anything_is_copied() {
+    let to = |current: PartitionPlacement, brokers: &str, line: &str| {
+        let moves = plan(&layout(brokers, vec![current]), line).expect("a plan");
+        moves.into_iter().next().map(|planned| planned.to)
+    };
+    let one = || placed("orders", 0, &[2, 1, 3], &[2, 3]);
+    assert_eq!(to(one(), "    ", "drain 2"), Some(ids(&[3, 1, 4])));
+    assert_eq!(to(one(), "    ", "drain 2 --leaders"), Some(ids(&[3, 1, 2])));
+    assert_eq!(to(one(), "   ", "drain 2"), Some(ids(&[3, 1, 2])), "three replicas need three brokers");
+    assert_eq!(to(placed("orders", 0, &[2], &[2]), "  ", "drain 2"), Some(ids(&[1])), "the only copy");
+    assert_eq!(to(placed("orders", 0, &[2], &[2]), "  ", "drain 2 --leaders"), None);
+    let follows = placed("orders", 0, &[1, 2, 3], &[1, 2, 3]);
+    assert_eq!(to(follows, "    ", "drain 2"), Some(ids(&[1, 3, 4])), "who leads already goes on");
+    assert!(plan(&layout(" ", vec![]), "drain 1").is_err(), "nobody else runs");
+    assert_eq!(plan(&layout("  ", vec![]), "drain 7"), Err("there is no broker 7".to_owned()));
+}
+
+#[test]
+fn a_new_broker_gets_its_share_and_no_more_is_copied_than_that_takes() {
+    let all = (0..8).map(|number| placed("orders", number, &[1, 2, 3], &[1, 2, 3])).collect();
+    let before = layout("    ", all);
+    for line in ["spread", "spread orders", "reassign topic orders --to 1,2,3,4"] {
+        let moves = plan(&before, line).expect("a plan");
+        assert_eq!(broker_counts(&apply_moves(&before, &moves), "orders"), (vec![6; 4], vec![2; 4]), "{line}");
+        let copies: usize = moves.iter().map(|planned| planned.added_replicas().count()).sum();
+        assert_eq!(copies, 6, "{line}");
+        assert_eq!(plan(&apply_moves(&before, &moves), line), Ok(Vec::new()), "{line}: it is so already");
+    }
+    let away = plan(&layout("      ", before.partitions.clone()), "reassign topic orders --to 4,5,6").expect("a plan");
+    assert!(away.iter().all(|planned| planned.to.iter().collect::<BTreeSet<_>>().len() == 3));
+    assert!(away.iter().all(|planned| planned.to.iter().all(|id| id.0 > 3)));
+    let error = plan(&before, "reassign topic orders --to 1,2").expect_err("too few");
+    assert_eq!(error, "orders has 3 replicas of each partition: 2 brokers cannot hold them");
+    assert_eq!(plan(&before, "spread nothing"), Err("there is no topic nothing".to_owned()));
+}
+
+#[test]
+fn many_small_topics_are_spread_as_one() {
+    let topics = (0..12).map(|number| placed(&format!("t{number:02}"), 0, &[1, 2], &[1, 2])).collect();
+    let before = layout("    ", topics);
+    let moves = plan(&before, "spread").expect("a plan");
+    assert_eq!(broker_counts(&apply_moves(&before, &moves), "t"), (vec![6; 4], vec![3; 4]));
+    assert_eq!(moves.iter().map(|planned| planned.added_replicas().count()).sum::<usize>(), 12, "half of all");
+}
+
+#[test]
+fn a_partly_executed_plan_is_continued_not_restarted() {
+    let all = (0..40).map(|number| placed(&format!("t{}", number % 7), number, &[1, 2, 3], &[1, 2, 3])).collect();
+    let mut layout = layout("abcab", all);
+    for line in ["spread", "drain 2"] {
+        let mut rounds = 0;
+        let all_at_once = plan(&layout, line).expect("a plan");
+        loop {
+            let moves = plan(&layout, line).expect("a plan");
+            let Some(first) = moves.get(..1) else { break };
+            layout = apply_moves(&layout, first);
+            rounds += 1;
+            assert!(rounds <= 2 * all_at_once.len(), "{line}: no end after {rounds} moves");
+        }
+        assert!(rounds >= all_at_once.len().min(1));
+    }
+    assert!(layout.partitions.iter().all(|placed| !placed.replicas.contains(&BrokerId(2))));
+}
+
+#[test]
+fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
+    let rack = |layout: &ClusterLayout, broker: &BrokerId| layout.brokers[broker].clone();
+    let racks = |layout: &ClusterLayout, placed: &PartitionPlacement| {
+        placed.replicas.iter().map(|broker| rack(layout, broker)).collect::<BTreeSet<_>>().len()
+    };
+    // 1, 2, 3 are in one rack, 4 and 5 in two others.
+    let all: Vec<PartitionPlacement> = (0..9).map(|number| placed("orders", number, &[1, 2, 3], &[1, 2, 3])).collect();
+    let crowded = layout("aaabc", all);
+    let apart = apply_moves(&crowded, &plan(&crowded, "spread").expect("a plan"));
+    assert!(apart.partitions.iter().all(|placed| racks(&apart, placed) == 3), "{apart:?}");
+    assert_eq!(plan(&apart, "spread"), Ok(Vec::new()), "evener it gets only at the price of a rack");
+    // Broker 5's replicas can only move to racks that have one.
+    let drained = apply_moves(&apart, &plan(&apart, "drain 5").expect("a plan"));
+    assert!(drained.partitions.iter().all(|placed| racks(&drained, placed) == 2));
+    let one: Vec<PartitionPlacement> = (0..4).map(|number| placed("small", number, &[1], &[1])).collect();
+    let one = layout("aabb", one);
+    let two = apply_moves(&one, &plan(&one, "topic replicate small 2").expect("a plan"));
+    assert!(two.partitions.iter().all(|placed| racks(&two, placed) == 2 && placed.replicas[0] == BrokerId(1)));
+    assert_eq!(broker_counts(&two, "small").0, [4, 0, 2, 2]);
+}
+
+#[test]
+fn more_and_fewer_replicas_leave_the_leader_where_it_is() {
+    let current = PartitionPlacement { leader: Some(BrokerId(3)), ..placed("orders", 0, &[1, 2, 3], &[1, 3]) };
+    let three = layout("    ", vec![current]);
+    let to =
+        |line: &str| plan(&three, line).map(|moves| moves.into_iter().map(|planned| planned.to).collect::<Vec<_>>());
+    assert_eq!(to("topic replicate orders 2"), Ok(vec![ids(&[1, 3])]), "who is not in sync goes first");
+    assert_eq!(to("topic replicate orders 1"), Ok(vec![ids(&[3])]));
+    assert_eq!(to("topic replicate orders 3"), Ok(vec![]));
+    assert_eq!(to("topic replicate orders 4"), Ok(vec![ids(&[1, 2, 3, 4])]));
+    assert_eq!(to("topic replicate orders 5"), Err("5 replicas need as many brokers, and 4 brokers run".to_owned()));
+}
+
+#[test]
+fn copies_on_brokers_that_are_down_stay_where_they_are() {
+    let all = (0..4).map(|number| placed("orders", number, &[1, 9], &[1])).collect();
+    let before = layout("  ", all);
+    let moves = plan(&before, "spread").expect("a plan");
+    assert!(moves.iter().all(|planned| planned.to.contains(&BrokerId(9))));
+    assert_eq!(broker_counts(&apply_moves(&before, &moves), "orders").0, [2, 2]);
+}
+
+#[test]
+fn a_plan_reports_its_cost() {
+    let all: Vec<PartitionPlacement> = (0..4).map(|number| placed("orders", number, &[1, 2], &[1, 2])).collect();
+    let four = layout("   ", [all, vec![placed("pay", 0, &[1, 2], &[1])]].concat());
+    let plan_for = |line: &str| {
+        let command = parse_line(line).expect("a command");
+        let (goal, moving) = PlacementGoal::from_command(&command).expect("it moves");
+        ReassignmentPlan::new(four.plan(&goal).expect("a plan"), moving)
+    };
+    let plan = plan_for("drain 2 --throttle 1MB/s --batch 2");
+    assert_eq!((plan.new_replica_count(), plan.copied_bytes()), (5, Some(5_000_000)));
+    // Three batches: two at once, all to broker 3.
+    assert_eq!(plan.duration_ms(1_000_000), Some(5_000));
+    let sentences = plan.summary();
+    assert_eq!(sentences[0], "5 partitions move: 5 new replicas, 5.0 MB to copy.");
+    assert_eq!(sentences[1], "At 1.0 MB/s per broker this takes about 5 s, 2 at once.");
+    assert_eq!(sentences[2], "Until then these partitions have fewer in-sync replicas: pay-0 (1 of 2).");
+    assert_eq!(plan.to_json()["reassignment"]["partitions"][4]["replicas"], serde_json::json!([1, 3]));
+    assert!(plan.to_text().contains("--reassignment-json-file FILE --throttle 1000000"));
+    let only_orders = plan_for("spread orders");
+    assert!(only_orders.summary()[2].contains("stay until the new ones are in sync"), "{:?}", only_orders.summary());
+    let mut unknown = plan_for("drain 2");
+    unknown.moves[0].current.size_bytes = None;
+    assert_eq!((unknown.copied_bytes(), unknown.duration_ms(1)), (None, None));
+    assert_eq!(plan_for("reassign start orders-0 --to 1,2").to_text(), "Nothing has to move.");
+}

@@ -1,0 +1,756 @@
+//! The commands with two words (`topic create`, `link cut`), and the arguments of `produce` and `consume`.
+//!
+//! Invariants: the comment of a command is its summary, and that of an argument its help, in every help text. A command
+//! has the same arguments in every interface.
+//!
+//! Not here: values of several words (`multiword_args.rs`), descriptions and examples (`help.rs`).
+
+use super::broker_selector::BrokerSelector;
+use super::predicate::Predicate;
+use super::values::{
+    ApiName, ByteRate, ByteSize, LinkSpec, PartitionArg, Percentage, Rate, ReplicaAssignment, Setting, Skew,
+    StartPosition, parse_broker_id, parse_duration,
+};
+use crate::link_faults::LinkFaults;
+use crate::{Acks, ProduceDraft};
+use clap::{Args, Subcommand, ValueEnum};
+use kafkarium_protocol::ids::BrokerId;
+use std::time::Duration;
+
+/// Verbs about brokers.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum BrokerCommand {
+    /// Add a broker to the cluster
+    Add,
+    /// Remove a broker from the cluster
+    Remove {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+    },
+    /// List the brokers and their state
+    #[command(visible_alias = "ls")]
+    List,
+}
+
+/// How long `run` lets the cluster's clock run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RunLimit {
+    /// On, until somebody pauses it.
+    Unlimited,
+    /// For so long, then it stands still.
+    For(Duration),
+    /// Until something is true, then it stands still.
+    Until(Predicate),
+}
+
+/// Verbs about links between brokers.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum LinkCommand {
+    /// Cut a link: everything sent over it is lost
+    Cut {
+        #[command(flatten)]
+        link: LinkSpec,
+    },
+    /// Delay everything sent over a link
+    Delay {
+        #[command(flatten)]
+        link: LinkSpec,
+        /// The delay
+        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        by: Duration,
+        /// A random delay on top, up to this much
+        #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+        jitter: Option<Duration>,
+    },
+    /// Lose a share of the messages on a link
+    Lose {
+        #[command(flatten)]
+        link: LinkSpec,
+        /// The share of messages
+        #[arg(value_name = "PERCENT")]
+        share: Percentage,
+    },
+    /// Reorder a share of the messages on a link
+    Reorder {
+        #[command(flatten)]
+        link: LinkSpec,
+        /// The share of messages
+        #[arg(value_name = "PERCENT")]
+        share: Percentage,
+    },
+    /// Hold messages back until `link release`
+    Hold {
+        #[command(flatten)]
+        link: LinkSpec,
+    },
+    /// Release the messages that a link holds back
+    Release {
+        #[command(flatten)]
+        link: LinkSpec,
+    },
+    /// Limit the throughput of a link
+    Throttle {
+        #[command(flatten)]
+        link: LinkSpec,
+        /// The limit, in bytes per second
+        #[arg(value_name = "BYTES/s")]
+        rate: ByteRate,
+    },
+    /// Remove every fault of a link
+    Heal {
+        #[command(flatten)]
+        link: LinkSpec,
+    },
+}
+
+impl LinkCommand {
+    /// The links it is about.
+    pub fn link(&self) -> &LinkSpec {
+        match self {
+            LinkCommand::Cut { link }
+            | LinkCommand::Delay { link, .. }
+            | LinkCommand::Lose { link, .. }
+            | LinkCommand::Reorder { link, .. }
+            | LinkCommand::Hold { link }
+            | LinkCommand::Release { link }
+            | LinkCommand::Throttle { link, .. }
+            | LinkCommand::Heal { link } => link,
+        }
+    }
+
+    /// Applies the command to the faults of a link.
+    pub fn apply_to(&self, faults: &mut LinkFaults) {
+        match self {
+            LinkCommand::Cut { .. } => faults.is_cut = true,
+            LinkCommand::Delay { by, jitter, .. } => (faults.delay, faults.jitter) = (*by, jitter.unwrap_or_default()),
+            LinkCommand::Lose { share, .. } => faults.loss_per_million = share.per_million,
+            LinkCommand::Reorder { share, .. } => faults.reordered_per_million = share.per_million,
+            LinkCommand::Hold { .. } => faults.is_held = true,
+            LinkCommand::Release { .. } => faults.is_held = false,
+            LinkCommand::Throttle { rate, .. } => faults.bytes_per_s = Some(rate.0.0),
+            LinkCommand::Heal { .. } => *faults = LinkFaults::default(),
+        }
+    }
+}
+
+/// Which half of an exchange.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MessageDirection {
+    /// The request does not arrive.
+    Request,
+    /// The request is carried out, its answer does not arrive.
+    Response,
+}
+
+/// `response of Produce`: a kind of message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MessageKind {
+    /// Which half of the exchange.
+    pub direction: MessageDirection,
+    /// Of which request.
+    pub api: ApiName,
+}
+
+/// Verbs about single messages.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum DropCommand {
+    /// Drop the next request or response of an API
+    Next {
+        /// Which kind.
+        #[command(flatten)]
+        traffic: MessageKind,
+        /// Only at this broker; the default is the broker that gets the next one
+        #[arg(long, value_name = "ID", value_parser = parse_broker_id)]
+        broker: Option<BrokerId>,
+        /// Number of messages to drop
+        #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+        count: u32,
+    },
+}
+
+/// Verbs about messages that are under way.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum MessageCommand {
+    /// Deliver a message in flight now
+    Deliver {
+        /// The message's number on the Wire screen
+        #[arg(value_name = "N")]
+        id: u64,
+    },
+    /// Drop a message in flight
+    Drop {
+        /// The message's number on the Wire screen
+        #[arg(value_name = "N")]
+        id: u64,
+    },
+    /// Delay a message in flight
+    Delay {
+        /// The message's number on the Wire screen
+        #[arg(value_name = "N")]
+        id: u64,
+        /// The delay
+        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        by: Duration,
+    },
+}
+
+/// Verbs about disks.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum DiskCommand {
+    /// Delay every write to a disk
+    Slow {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+        /// The delay of each write
+        #[arg(value_name = "DURATION", value_parser = parse_duration)]
+        by: Duration,
+    },
+    /// Fill a disk: every write fails
+    Full {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+    },
+    /// Fail every read and write of a disk
+    Fail {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+    },
+    /// Flip a byte of a stored record batch
+    Corrupt {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+        /// The partition; the default is the largest
+        #[arg(long, value_name = "PARTITION")]
+        partition: Option<PartitionArg>,
+        /// An offset in the batch; the default is the last batch
+        #[arg(long, value_name = "OFFSET", requires = "partition", value_parser = clap::value_parser!(i64).range(0..))]
+        offset: Option<i64>,
+    },
+    /// Remove the faults of a disk, except corrupt data
+    Heal {
+        /// Which brokers.
+        #[command(flatten)]
+        who: BrokerSelector,
+    },
+}
+
+/// Verbs about clocks.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum ClockCommand {
+    /// Set a broker's wall clock ahead or behind; +0s corrects it
+    Skew(ClockSkew),
+}
+
+/// The brokers whose clock is skewed, and the amount.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClockSkew {
+    /// Which brokers.
+    pub brokers: BrokerSelector,
+    /// By how much.
+    pub skew: Skew,
+}
+
+/// Verbs about consumer groups.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum GroupCommand {
+    /// List the consumer groups
+    #[command(visible_alias = "ls")]
+    List,
+    /// Show a group's state, members, committed offsets and lag
+    Describe {
+        /// The group
+        #[arg(value_name = "GROUP")]
+        name: String,
+    },
+    /// Show the offsets to which a group would be reset, and reset it with --execute
+    Reset {
+        /// The group
+        #[arg(value_name = "GROUP")]
+        name: String,
+        /// The topic
+        #[arg(value_name = "TOPIC")]
+        topic: String,
+        /// earliest, latest, an offset, -10 (ten before the end), 5m (five minutes ago) or a timestamp
+        #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
+        to: StartPosition,
+        /// Reset the group; without this option its offsets stay
+        #[arg(long)]
+        execute: bool,
+    },
+    /// Delete a group and its committed offsets
+    #[command(visible_alias = "rm")]
+    Delete {
+        /// The group
+        #[arg(value_name = "GROUP")]
+        name: String,
+    },
+}
+
+impl GroupCommand {
+    /// Whether it changes the group, and does not only show it.
+    pub fn is_mutating(&self) -> bool {
+        match self {
+            GroupCommand::List | GroupCommand::Describe { .. } => false,
+            GroupCommand::Reset { execute, .. } => *execute,
+            GroupCommand::Delete { .. } => true,
+        }
+    }
+}
+
+/// Verbs about transactions.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum TransactionCommand {
+    /// List the transactional ids
+    #[command(visible_alias = "ls")]
+    List,
+    /// Show the state, producer, coordinator and partitions of a transactional id
+    Describe {
+        /// The transactional id
+        #[arg(value_name = "TRANSACTIONAL-ID")]
+        name: String,
+    },
+    /// Abort an open transaction and fence its producer
+    #[command(group = clap::ArgGroup::new("which").args(["name", "partition"]).required(true))]
+    Abort {
+        /// The transactional id
+        #[arg(value_name = "TRANSACTIONAL-ID")]
+        name: Option<String>,
+        /// The partition of a hanging transaction, which no coordinator knows
+        #[arg(long, value_name = "PARTITION", requires = "start_offset")]
+        partition: Option<PartitionArg>,
+        /// The first offset of the hanging transaction
+        #[arg(long, value_name = "OFFSET", requires = "partition")]
+        start_offset: Option<i64>,
+    },
+}
+
+/// Verbs about topics.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum TopicCommand {
+    /// List the topics
+    #[command(visible_alias = "ls")]
+    List {
+        /// Include internal topics
+        #[arg(long)]
+        internal: bool,
+    },
+    /// Show a topic's partitions: leader, leader epoch, replicas, in-sync replicas, offsets
+    Describe {
+        /// The topic, or a partition of it
+        #[arg(value_name = "TOPIC")]
+        name: String,
+    },
+    /// Create a topic
+    Create {
+        /// The name of the topic
+        // Not `TOPIC`: the names of those that exist would be offered, and one of them taken for what is typed.
+        #[arg(value_name = "NEW-TOPIC")]
+        name: String,
+        /// Number of partitions [default: the brokers' num.partitions]
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        partitions: Option<i32>,
+        /// Replication factor [default: the brokers' default.replication.factor]
+        #[arg(long, alias = "replication-factor", value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+        replicas: Option<i16>,
+        /// Replica assignment, partition by partition: 1:2:3,2:3:1
+        #[arg(long, value_name = "IDS", conflicts_with_all = ["partitions", "replicas"])]
+        assignment: Option<ReplicaAssignment>,
+        /// A topic setting; repeat the option for more
+        #[arg(long, value_name = "KEY=VALUE")]
+        config: Vec<Setting>,
+    },
+    /// Add partitions to a topic, or change its settings
+    #[command(group = clap::ArgGroup::new("change").args(["partitions", "config"]).required(true).multiple(true))]
+    Alter {
+        /// The topic
+        #[arg(value_name = "TOPIC")]
+        name: String,
+        /// The new number of partitions
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+        partitions: Option<i32>,
+        /// A topic setting; repeat the option for more
+        #[arg(long, value_name = "KEY=VALUE")]
+        config: Vec<Setting>,
+    },
+    /// Change the replication factor of a topic
+    Replicate {
+        /// The topic
+        #[arg(value_name = "TOPIC")]
+        name: String,
+        /// The new replication factor
+        #[arg(value_name = "N", value_parser = clap::value_parser!(u16).range(1..1_000))]
+        replicas: u16,
+        /// How they are copied.
+        #[command(flatten)]
+        moving: ReassignOptions,
+    },
+    /// Delete a topic and its records
+    #[command(visible_alias = "rm")]
+    Delete {
+        /// The topic
+        #[arg(value_name = "TOPIC")]
+        name: String,
+    },
+    /// Delete the oldest records of a partition
+    DeleteRecords {
+        /// The partition
+        partition: PartitionArg,
+        /// Delete the records below this offset [default: the high watermark]
+        #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
+        before: Option<i64>,
+    },
+}
+
+/// What has settings: `topic orders`, `group billing`, `broker 2`, `brokers`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ConfigEntity {
+    Topic(String),
+    /// A consumer group (KIP-848).
+    Group(String),
+    /// A subscription of clients' metrics (KIP-714).
+    ClientMetrics(String),
+    Broker(BrokerId),
+    /// The default of all brokers.
+    Brokers,
+}
+
+/// Verbs about settings.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum ConfigCommand {
+    /// Show settings and where each value is set
+    Describe {
+        /// Whose.
+        #[command(flatten)]
+        entity: ConfigEntity,
+        /// Include defaults
+        #[arg(long)]
+        all: bool,
+    },
+    /// Change settings
+    #[command(group = clap::ArgGroup::new("change").args(["set", "delete"]).required(true).multiple(true))]
+    Alter {
+        /// Whose.
+        #[command(flatten)]
+        entity: ConfigEntity,
+        /// Set a value; repeat the option for more
+        #[arg(long, value_name = "KEY=VALUE")]
+        set: Vec<Setting>,
+        /// Return to the default; repeat the option for more
+        #[arg(long, value_name = "KEY")]
+        delete: Vec<String>,
+    },
+}
+
+/// How partitions move: what a command that moves them has in common with the others.
+#[derive(Debug, Clone, PartialEq, Eq, Args, Default)]
+pub struct ReassignOptions {
+    /// Show what would move, how much data is copied and how long that takes; move nothing
+    #[arg(long)]
+    pub plan: bool,
+    /// Limit replication from and to each broker to this rate until the moves end
+    #[arg(long, value_name = "SIZE/s")]
+    pub throttle: Option<ByteRate>,
+    /// Move at most N partitions at the same time [default: all]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub batch: Option<u32>,
+}
+
+fn partition_to_move(text: &str) -> Result<PartitionArg, String> {
+    text.parse().map_err(|reason| format!("{reason}, or `reassign topic` for all of a topic"))
+}
+
+/// Verbs about moving partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum ReassignCommand {
+    /// Move partitions to the given brokers
+    Start {
+        /// The partitions
+        #[arg(required = true, value_name = "PARTITION", value_parser = partition_to_move)]
+        partitions: Vec<PartitionArg>,
+        /// The new replicas, the preferred leader first: 2,3,1
+        #[arg(long, value_name = "IDS", required = true, value_delimiter = ',', value_parser = parse_broker_id)]
+        to: Vec<BrokerId>,
+        /// How they move.
+        #[command(flatten)]
+        moving: ReassignOptions,
+    },
+    /// Spread all partitions of topics over the given brokers
+    Topic {
+        /// The topics
+        #[arg(required = true, value_name = "TOPIC")]
+        topics: Vec<String>,
+        /// The brokers: 1,2,3,4
+        #[arg(long, value_name = "IDS", required = true, value_delimiter = ',', value_parser = parse_broker_id)]
+        to: Vec<BrokerId>,
+        /// How they move.
+        #[command(flatten)]
+        moving: ReassignOptions,
+    },
+    /// Show the moves in progress
+    #[command(visible_alias = "ls")]
+    List,
+    /// Cancel moves and return to the old replicas
+    Cancel {
+        /// The partitions; the default is all
+        #[arg(value_name = "PARTITION")]
+        partitions: Vec<PartitionArg>,
+    },
+}
+
+/// Verbs about elections.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum ElectCommand {
+    /// Elect the preferred leaders
+    Preferred {
+        /// The partitions; the default is all
+        #[arg(value_name = "PARTITION")]
+        partitions: Vec<PartitionArg>,
+    },
+    /// Cause a split vote in the metadata quorum of a simulated cluster
+    Align,
+    /// Elect a leader that is not in sync (unclean leader election)
+    Unclean {
+        /// The partitions
+        #[arg(required = true, value_name = "PARTITION")]
+        partitions: Vec<PartitionArg>,
+    },
+}
+
+/// Verbs about the metadata quorum.
+#[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
+pub enum QuorumCommand {
+    /// Show the quorum's leader, epoch, high watermark, voters and observers
+    Describe,
+}
+
+/// `on` or `off`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum OnOff {
+    /// on
+    On,
+    /// off
+    Off,
+}
+
+/// `produce TOPIC …` or `produce stop`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ProduceCommand {
+    /// Write records.
+    Records(ProduceOptions),
+    /// End a steady load; without a name, all of them.
+    Stop {
+        /// Its name: what `--name` said, else the topic.
+        name: Option<String>,
+    },
+}
+
+/// Records to write. A topic of the name `stop` has to be written to by other means.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct ProduceOptions {
+    /// The topic
+    pub topic: String,
+    /// The value; %n is the record's number [default: generated values]
+    #[arg(long, value_name = "TEXT", conflicts_with = "size")]
+    pub value: Option<String>,
+    /// Write tombstones: records with a null value, which delete their key in a compacted topic
+    #[arg(long, conflicts_with_all = ["value", "size"])]
+    pub tombstone: bool,
+    /// The key; %n is the record's number [default: no key]
+    #[arg(long, value_name = "TEXT")]
+    pub key: Option<String>,
+    /// A header; repeat the option for more
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub header: Vec<Setting>,
+    /// The partition [default: by key; without a key in turn]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    pub partition: Option<i32>,
+    /// The acknowledgement to wait for: all, 1 or 0
+    #[arg(long, value_name = "ACKS", default_value = "all", value_parser = parse_acks)]
+    pub acks: Acks,
+    /// Write in a transaction with this id and leave it open, as a hanging producer does
+    #[arg(long, value_name = "TRANSACTIONAL-ID", conflicts_with_all = ["acks", "rate"])]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub open_transaction: Option<String>,
+    /// How much, how fast.
+    #[command(flatten)]
+    pub load: LoadOptions,
+}
+
+impl ProduceOptions {
+    /// What a form wants to have written.
+    pub fn from_draft(draft: &ProduceDraft) -> ProduceOptions {
+        let header = |(key, value): &(String, String)| Setting { key: key.clone(), value: value.clone() };
+        ProduceOptions {
+            topic: draft.topic.clone(),
+            value: draft.value.clone(),
+            tombstone: draft.value.is_none(),
+            key: draft.key.clone(),
+            header: draft.headers.iter().map(header).collect(),
+            partition: draft.partition,
+            acks: draft.acks,
+            open_transaction: None,
+            load: LoadOptions { count: Some(u64::from(draft.count.max(1))), ..LoadOptions::default() },
+        }
+    }
+
+    /// What a load that it begins is called.
+    pub fn load_name(&self) -> &str {
+        self.load.name.as_deref().unwrap_or(&self.topic)
+    }
+}
+
+/// How many records, how large, how fast.
+#[derive(Debug, Clone, PartialEq, Eq, Args, Default)]
+pub struct LoadOptions {
+    /// Number of records [default: 1, with --rate unlimited]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub count: Option<u64>,
+    /// Keep writing at this rate, and track every acknowledged record in the ledger
+    #[arg(long, value_name = "N/s")]
+    pub rate: Option<Rate>,
+    /// The size of generated values
+    #[arg(long, value_name = "SIZE")]
+    pub size: Option<ByteSize>,
+    /// The load's name, for `produce stop` [default: the topic]
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
+}
+
+/// Reads Kafka's `acks`: `all` (or `-1`), `1`, `0`.
+pub fn parse_acks(text: &str) -> Result<Acks, String> {
+    match text {
+        "all" | "-1" => Ok(Acks::All),
+        "1" => Ok(Acks::Leader),
+        "0" => Ok(Acks::None),
+        _ => Err(format!("`{text}`: acks is all, 1 or 0")),
+    }
+}
+
+/// Records to read.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+pub struct ConsumeOptions {
+    /// The topic
+    pub topic: String,
+    /// The first record: earliest, latest, an offset, -10 (the last ten of each partition), 5m (the last five minutes) or a timestamp
+    #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true)]
+    pub from: StartPosition,
+    /// Read this partition only; repeat the option for more
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
+    pub partition: Vec<i32>,
+    /// Stop after this number of records
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    pub max: Option<u64>,
+    /// Wait for new records at the end
+    #[arg(long)]
+    pub follow: bool,
+    /// Read committed transactions only (isolation.level=read_committed)
+    #[arg(long)]
+    pub read_committed: bool,
+    /// Read from the replica in this rack, if one is in sync (client.rack)
+    #[arg(long, value_name = "RACK", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub rack: Option<String>,
+    /// Whether as a member of a group.
+    #[command(flatten)]
+    pub membership: GroupOptions,
+}
+
+impl ConsumeOptions {
+    /// What the group itself decides, where it is a share group: an option for it would have no effect.
+    ///
+    /// # Errors
+    /// If there is such an option, in words.
+    pub fn validate(&self) -> Result<(), String> {
+        let GroupOptions { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
+            &self.membership
+        else {
+            return Ok(());
+        };
+        let options = [
+            (self.read_committed, "--read-committed", "share.isolation.level=read_committed"),
+            (*reset != AutoOffsetReset::Earliest, "--reset", "share.auto.offset.reset=latest"),
+            (instance_id.is_some(), "--instance-id", ""),
+            (self.rack.is_some(), "--rack", ""),
+        ];
+        match options.into_iter().find(|(is_set, ..)| *is_set) {
+            None => Ok(()),
+            Some((_, option, "")) => Err(format!("{option} has no effect in a share group")),
+            Some((_, option, setting)) => Err(format!(
+                "{option} has no effect in a share group: use `config alter group {group} --set {setting}`"
+            )),
+        }
+    }
+}
+
+/// How a reader is a member of a group.
+#[derive(Debug, Clone, PartialEq, Eq, Args)]
+#[group(skip)]
+pub struct GroupOptions {
+    /// Join this consumer group: share its partitions, and commit offsets
+    #[arg(long, value_name = "GROUP", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    #[arg(conflicts_with_all = ["from", "partition"], help_heading = "Consumer group")]
+    pub group: Option<String>,
+    /// Where to start in a partition without a committed offset (auto.offset.reset)
+    #[arg(long, value_enum, value_name = "WHERE", default_value_t, requires = "group")]
+    #[arg(help_heading = "Consumer group")]
+    pub reset: AutoOffsetReset,
+    /// Join as a static member (group.instance.id), which keeps its partitions over a restart
+    #[arg(long, value_name = "NAME", requires = "group", help_heading = "Consumer group")]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub instance_id: Option<String>,
+    /// The time without a heartbeat after which the group removes this member (session.timeout.ms)
+    #[arg(long, value_name = "DURATION", default_value = "10s", requires = "group", value_parser = parse_duration)]
+    #[arg(help_heading = "Consumer group")]
+    pub session_timeout: Duration,
+    /// The group protocol
+    #[arg(long, value_enum, value_name = "PROTOCOL", default_value_t, requires = "group")]
+    #[arg(help_heading = "Consumer group")]
+    pub protocol: GroupProtocol,
+}
+
+impl GroupOptions {
+    /// The session timeout unless another is said.
+    pub const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+}
+
+impl Default for GroupOptions {
+    fn default() -> GroupOptions {
+        GroupOptions {
+            group: None,
+            reset: AutoOffsetReset::default(),
+            instance_id: None,
+            session_timeout: GroupOptions::SESSION_TIMEOUT,
+            protocol: GroupProtocol::default(),
+        }
+    }
+}
+
+/// Where a member begins without a committed offset (`auto.offset.reset`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum AutoOffsetReset {
+    /// At the first record
+    #[default]
+    Earliest,
+    /// After the last record
+    Latest,
+    /// Fail
+    None,
+}
+
+/// How members of a group agree on who reads what (`group.protocol`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum GroupProtocol {
+    /// Classic protocol, eager: every rebalance revokes all partitions
+    #[default]
+    Classic,
+    /// Classic protocol, cooperative: a rebalance revokes only partitions that move (KIP-429)
+    Cooperative,
+    /// Consumer protocol: the coordinator assigns the partitions (KIP-848)
+    Consumer,
+    /// Share group: its members read the same partitions, and acknowledge each record (KIP-932)
+    Share,
+}

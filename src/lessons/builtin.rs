@@ -1,0 +1,119 @@
+//! The lessons of the program, in the order in which they teach.
+//!
+//! Not here: a user's own lessons, which are files.
+
+use kafkarium_observer::lesson_model::Lesson;
+use std::sync::{Arc, LazyLock};
+
+/// The name and text of each lesson, ordered by level.
+pub const BUILTIN_LESSONS: &[(&str, &str)] = &[
+    ("what-kafka-is-for", include_str!("../../demos/what-kafka-is-for.md")),
+    ("follow-one-record", include_str!("../../demos/follow-one-record.md")),
+    ("cannot-connect", include_str!("../../demos/cannot-connect.md")),
+    ("keys-and-partitions", include_str!("../../demos/keys-and-partitions.md")),
+    ("leader-failover", include_str!("../../demos/leader-failover.md")),
+    ("price-of-acks", include_str!("../../demos/price-of-acks.md")),
+    ("record-too-large", include_str!("../../demos/record-too-large.md")),
+    ("one-to-four-consumers", include_str!("../../demos/one-to-four-consumers.md")),
+    ("hot-key", include_str!("../../demos/hot-key.md")),
+    ("consumer-dies", include_str!("../../demos/consumer-dies.md")),
+    ("slow-not-dead", include_str!("../../demos/slow-not-dead.md")),
+    ("queue-or-log", include_str!("../../demos/queue-or-log.md")),
+    ("at-most-at-least", include_str!("../../demos/at-most-at-least.md")),
+    ("unreadable-record", include_str!("../../demos/unreadable-record.md")),
+    ("exactly-once", include_str!("../../demos/exactly-once.md")),
+    ("retention-overtakes", include_str!("../../demos/retention-overtakes.md")),
+    ("offsets-gone", include_str!("../../demos/offsets-gone.md")),
+    ("compaction", include_str!("../../demos/compaction.md")),
+    ("renamed-on-friday", include_str!("../../demos/renamed-on-friday.md")),
+    ("crash-and-shutdown", include_str!("../../demos/crash-and-shutdown.md")),
+    ("leaders-pile-up", include_str!("../../demos/leaders-pile-up.md")),
+    ("rolling-restart", include_str!("../../demos/rolling-restart.md")),
+    ("expired-certificate", include_str!("../../demos/expired-certificate.md")),
+    ("rolling-deployment", include_str!("../../demos/rolling-deployment.md")),
+    ("acks-all-is-not-enough", include_str!("../../demos/acks-all-is-not-enough.md")),
+    ("slow-follower", include_str!("../../demos/slow-follower.md")),
+    ("all-replicas-down", include_str!("../../demos/all-replicas-down.md")),
+    ("unclean-election", include_str!("../../demos/unclean-election.md")),
+    ("power-cut", include_str!("../../demos/power-cut.md")),
+    ("noisy-neighbour", include_str!("../../demos/noisy-neighbour.md")),
+    ("disk-full", include_str!("../../demos/disk-full.md")),
+    ("add-a-broker", include_str!("../../demos/add-a-broker.md")),
+    ("kill-the-controller", include_str!("../../demos/kill-the-controller.md")),
+    ("lose-the-quorum", include_str!("../../demos/lose-the-quorum.md")),
+    ("the-group-that-died", include_str!("../../demos/the-group-that-died.md")),
+    ("five-alarms", include_str!("../../demos/five-alarms.md")),
+    ("open-transaction", include_str!("../../demos/open-transaction.md")),
+    ("ways-to-share", include_str!("../../demos/ways-to-share.md")),
+    ("zombie-leader", include_str!("../../demos/zombie-leader.md")),
+    ("leader-epochs", include_str!("../../demos/leader-epochs.md")),
+    ("wiped-disk", include_str!("../../demos/wiped-disk.md")),
+    ("split-vote", include_str!("../../demos/split-vote.md")),
+];
+
+/// Old names of lessons that are now part of another one, and its name: they still work.
+pub const OLD_NAMES: &[(&str, &str)] = &[("not-enough-replicas", "acks-all-is-not-enough")];
+
+/// Parses a shipped lesson, by its name or an old one; `None` if there is none.
+///
+/// # Panics
+/// If it has an error, which a test prevents.
+pub fn parse_builtin(name: &str) -> Option<Lesson> {
+    let name = OLD_NAMES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
+    let (name, source) = BUILTIN_LESSONS.iter().find(|(known, _)| *known == name)?;
+    let file = format!("demos/{name}.md");
+    Some(crate::parse_lesson(&file, source).unwrap_or_else(|error| panic!("{error}")))
+}
+
+/// All shipped lessons, in the order in which they teach.
+pub fn lessons() -> &'static [Arc<Lesson>] {
+    static LESSONS: LazyLock<Vec<Arc<Lesson>>> =
+        LazyLock::new(|| BUILTIN_LESSONS.iter().filter_map(|(name, _)| parse_builtin(name)).map(Arc::new).collect());
+    &LESSONS
+}
+
+/// A shipped lesson, by its name or an old one.
+pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
+    let name = OLD_NAMES.iter().find(|(old, _)| *old == name).map_or(name, |(_, now)| now);
+    lessons().iter().find(|lesson| lesson.name == name)
+}
+
+/// The lesson after a shipped one; `None` after the last one, and after a user's own lesson.
+pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
+    let index = lessons().iter().position(|lesson| lesson.name == name)?;
+    lessons().get(index + 1).map(|lesson| &**lesson)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_observer::lesson_model::ScenePart;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn every_file_of_the_folder_ships_and_is_without_mistakes() {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../demos");
+        let files = std::fs::read_dir(folder).expect("the folder of demos");
+        let files = files.map(|file| file.expect("a file").file_name().to_string_lossy().into_owned());
+        let files: BTreeSet<String> = files.filter_map(|name| Some(name.strip_suffix(".md")?.to_owned())).collect();
+        let known = BUILTIN_LESSONS.iter().map(|(name, _)| name).chain(OLD_NAMES.iter().map(|(old, _)| old));
+        let known: BTreeSet<String> = known.map(|name| (*name).to_owned()).collect();
+        assert_eq!(files, known);
+        for (name, _) in BUILTIN_LESSONS {
+            let parsed = parse_builtin(name).expect("it ships");
+            let has_question =
+                parsed.scenes.iter().flat_map(|scene| &scene.parts).any(|part| matches!(part, ScenePart::Question(_)));
+            assert!(parsed.name == *name && has_question, "{name} asks nothing");
+        }
+    }
+
+    #[test]
+    fn old_names_lead_to_lessons_and_every_level_begins_where_the_one_before_it_ends() {
+        for (old, now) in OLD_NAMES {
+            assert_eq!(parse_builtin(old).expect("it went into another").name, *now);
+            assert_eq!(lesson(old).expect("it went into another").name, *now);
+        }
+        let levels: Vec<_> = lessons().iter().map(|lesson| lesson.level.expect("a level")).collect();
+        assert!(levels.is_sorted(), "{levels:?}");
+    }
+}

@@ -1,0 +1,131 @@
+//! Courses for a class, made of the lessons: when to show which one, what to ask, and the usual answers.
+//!
+//! Invariants: questions and answers are taken from the lessons. A course takes as long as its name says (tested).
+//!
+//! Not here: the presentation (`tui`).
+
+use super::builtin::lesson;
+use kafkarium_observer::lesson_model::{Lesson, QuizQuestion, ScenePart};
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Course {
+    /// Its name, which is its duration.
+    pub name: &'static str,
+    /// Its duration, in minutes.
+    pub minutes: usize,
+    /// Its parts, in order.
+    pub items: &'static [CourseItem],
+}
+
+/// A part of a course.
+#[derive(Debug, PartialEq, Eq)]
+pub struct CourseItem {
+    /// Its duration with a class, in minutes: longer than for a single reader.
+    pub minutes: usize,
+    /// Its content.
+    pub content: CourseContent,
+}
+
+/// The content of a part of a course.
+#[derive(Debug, PartialEq, Eq)]
+pub enum CourseContent {
+    Lesson {
+        name: &'static str,
+        /// The question to discuss, by its index in the lesson.
+        question: usize,
+        /// The most common answer, by its index among the choices.
+        common_answer: usize,
+    },
+    /// Something else: a break, questions.
+    Other(&'static str),
+}
+
+const fn lesson_item(minutes: usize, name: &'static str, question: usize, common_answer: usize) -> CourseItem {
+    CourseItem { minutes, content: CourseContent::Lesson { name, question, common_answer } }
+}
+
+const fn other_item(minutes: usize, text: &'static str) -> CourseItem {
+    CourseItem { minutes, content: CourseContent::Other(text) }
+}
+
+/// All courses, the shortest first.
+pub const COURSES: [Course; 2] = [
+    Course {
+        name: "45m",
+        minutes: 45,
+        items: &[
+            lesson_item(7, "what-kafka-is-for", 0, 0),
+            lesson_item(12, "leader-failover", 1, 1),
+            lesson_item(10, "acks-all-is-not-enough", 0, 1),
+            lesson_item(11, "one-to-four-consumers", 0, 0),
+            other_item(5, "Questions"),
+        ],
+    },
+    Course {
+        name: "3h",
+        minutes: 180,
+        items: &[
+            lesson_item(10, "what-kafka-is-for", 0, 0),
+            lesson_item(14, "follow-one-record", 0, 0),
+            lesson_item(10, "keys-and-partitions", 0, 0),
+            lesson_item(16, "leader-failover", 1, 1),
+            other_item(10, "Break"),
+            lesson_item(15, "price-of-acks", 0, 0),
+            lesson_item(12, "acks-all-is-not-enough", 0, 1),
+            lesson_item(10, "power-cut", 0, 0),
+            lesson_item(13, "rolling-restart", 0, 0),
+            other_item(10, "Break"),
+            lesson_item(14, "one-to-four-consumers", 0, 0),
+            lesson_item(10, "consumer-dies", 0, 0),
+            lesson_item(10, "at-most-at-least", 1, 1),
+            lesson_item(10, "unreadable-record", 0, 0),
+            lesson_item(8, "five-alarms", 0, 0),
+            other_item(8, "Questions"),
+        ],
+    },
+];
+
+impl Course {
+    pub fn by_name(name: &str) -> Option<&'static Course> {
+        COURSES.iter().find(|course| course.name == name)
+    }
+}
+
+impl CourseItem {
+    /// The lesson, the question to discuss, and the index of the most common answer; `None` if there is no lesson.
+    ///
+    /// # Panics
+    /// If there is no such lesson or question, which a test prevents.
+    pub fn lesson(&self) -> Option<(&'static Lesson, &'static QuizQuestion, usize)> {
+        let CourseContent::Lesson { name, question, common_answer } = self.content else { return None };
+        let found = lesson(name).expect("it ships");
+        let mut question_parts = found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
+            ScenePart::Question(question_parts) => Some(question_parts),
+            ScenePart::Text(_) | ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => None,
+        });
+        Some((found, question_parts.nth(question).expect("it asks so much"), common_answer))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_course_has_its_stated_duration_and_every_lesson_has_its_time() {
+        for course in &COURSES {
+            assert_eq!(course.items.iter().map(|item| item.minutes).sum::<usize>(), course.minutes, "{}", course.name);
+            for item in course.items {
+                let Some((found, question, common_answer)) = item.lesson() else { continue };
+                let choice = question.choices.get(common_answer).expect("a choice");
+                assert!(!choice.is_right, "{}: {} is right", found.name, choice.text);
+                assert!(
+                    item.minutes >= crate::duration_minutes(found),
+                    "{} takes {} minutes",
+                    found.name,
+                    crate::duration_minutes(found)
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,310 @@
+//! Writes a user's commands as a lesson: the setup, then the faults since the cluster was last healed, with their
+//! times, and their removal.
+//!
+//! Invariants: `Demo::parse` can read the result. An `undo` is written as the command that it ran. Brokers that were
+//! down when the cluster was last healed are down at the start. Topics of other clients are created in the setup; their
+//! groups and transactions cannot be recreated and are left out. Times are rounded to milliseconds.
+//!
+//! Not here: the file (the console writes it), and explanations, which the user adds.
+
+use kafkarium_command::values::duration_argument;
+use kafkarium_command::{
+    BrokerCommand, BrokerSelector, ClockCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
+    DiskCommand, PartitionArg, ProduceCommand, TopicCommand, UserCommand, command_docs,
+};
+use kafkarium_observer::command_history::{CommandHistory, HistoryEntry};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+use std::fmt::Write;
+use std::time::Duration;
+
+/// The longest time between two steps of the setup.
+const SET_UP_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// At most this many topics that no command names are created in the lesson: they show what happens to brokers.
+const OTHER_TOPICS_MAX: usize = 20;
+/// The placeholder of an output.
+pub const OUTPUT_PLACEHOLDER: &str = "…";
+
+/// The role of a command in a lesson.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum CommandRole {
+    /// It injects a fault or heals one.
+    Fault,
+    /// Later commands need it, faults or not.
+    SetUp,
+    /// It controls time or display, or only reads.
+    Ignored,
+}
+
+fn role_of(command: &Command) -> CommandRole {
+    match command {
+        Command::User(UserCommand::Scram(_)) => CommandRole::Ignored,
+        Command::Stop { .. }
+        | Command::Kill { .. }
+        | Command::Powerloss { .. }
+        | Command::Wipe { .. }
+        | Command::Suspend { .. }
+        | Command::Resume { .. }
+        | Command::Start { .. }
+        | Command::Restart { .. }
+        | Command::Link(_)
+        | Command::Drop(_)
+        | Command::Disk(_)
+        | Command::Clock(ClockCommand::Skew(_))
+        | Command::Cert(_)
+        | Command::User(_)
+        | Command::Plant { .. }
+        | Command::Chaos { .. }
+        | Command::Heal => CommandRole::Fault,
+        // The lesson does not recreate the groups and transactions of these, so it would fail there.
+        Command::Broker(BrokerCommand::List) | Command::Group(_) | Command::Transaction(_) => CommandRole::Ignored,
+        Command::Broker(_)
+        | Command::Topic(_)
+        | Command::Config(_)
+        | Command::Reassign(_)
+        | Command::Elect(_)
+        | Command::Produce(_)
+        | Command::Consume(_)
+        | Command::Demo
+            if !command.is_query() =>
+        {
+            CommandRole::SetUp
+        }
+        _ => CommandRole::Ignored,
+    }
+}
+
+/// The commands, with each `undo` replaced by the command that it ran.
+fn resolve_undos(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
+    let mut undo: Vec<Command> = Vec::new();
+    let mut all = Vec::new();
+    for entry in entries {
+        let mut entry = entry.clone();
+        if entry.command == Command::Undo {
+            let Some(meant) = undo.pop() else { continue };
+            entry.command = meant;
+        } else if !matches!(entry.command, Command::Resume { .. } | Command::Run { .. }) {
+            undo.extend(entry.command.undo());
+            if entry.command == Command::Heal {
+                undo.clear();
+            }
+        }
+        all.push(entry);
+    }
+    all
+}
+
+/// The topics that a command needs or creates.
+fn topics_of(command: &Command) -> Vec<String> {
+    let topic = |partition: &PartitionArg| vec![partition.topic.clone()];
+    match command {
+        Command::Stop { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Kill { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Powerloss { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Wipe { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Suspend { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Restart { who: BrokerSelector::LeaderOf(partition) }
+        | Command::Disk(DiskCommand::Corrupt { partition: Some(partition), .. })
+        | Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => topic(partition),
+        Command::Topic(TopicCommand::Alter { name, .. } | TopicCommand::Delete { name })
+        | Command::Config(ConfigCommand::Alter { entity: ConfigEntity::Topic(name), .. }) => vec![name.clone()],
+        Command::Produce(ProduceCommand::Records(produce)) => vec![produce.topic.clone()],
+        Command::Consume(ConsumeCommand::Records(consume)) => vec![consume.topic.clone()],
+        Command::Consume(ConsumeCommand::Join(join)) => vec![join.consume.topic.clone()],
+        // Partitions and topics come before the options.
+        Command::Reassign(_) | Command::Elect(_) => {
+            let line = command.to_string();
+            let named = line.split_whitespace().skip(2).take_while(|word| !word.starts_with("--"));
+            named.map(|word| word.parse().map_or(word.to_owned(), |partition: PartitionArg| partition.topic)).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Commands that create topics of other clients: those that these commands need, and a few others.
+fn create_external_topics(entries: &[&HistoryEntry], existing: &[TopicCommand]) -> Vec<HistoryEntry> {
+    let name_of = |command: &TopicCommand| match command {
+        TopicCommand::Create { name, .. } => Some(name.clone()),
+        _ => None,
+    };
+    let (mut known, mut needed) = (BTreeSet::new(), Vec::new());
+    for command in entries.iter().map(|entry| &entry.command) {
+        match command {
+            Command::Topic(create @ TopicCommand::Create { .. }) => known.extend(name_of(create)),
+            Command::Demo => known.extend(DEMO_TOPICS.iter().map(|(name, _)| (*name).to_owned())),
+            _ => {
+                for name in topics_of(command).into_iter().filter(|name| !name.starts_with("__")) {
+                    if known.insert(name.clone()) {
+                        let as_it_is = existing.iter().find(|one| name_of(one).as_ref() == Some(&name));
+                        needed.push(as_it_is.cloned().unwrap_or(TopicCommand::Create {
+                            name,
+                            partitions: None,
+                            replicas: None,
+                            assignment: None,
+                            config: Vec::new(),
+                        }));
+                    }
+                }
+            }
+        }
+    }
+    let others = existing.iter().filter(|one| name_of(one).is_some_and(|name| !known.contains(&name)));
+    needed.extend(others.take(OTHER_TOPICS_MAX).cloned());
+    let entry = |command| HistoryEntry {
+        started_at: Duration::ZERO,
+        ended_at: Duration::ZERO,
+        command: Command::Topic(command),
+    };
+    needed.into_iter().map(entry).collect()
+}
+
+/// The brokers that are down after these commands, each with the command that stopped it.
+fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
+    let mut down: Vec<(BrokerId, HistoryEntry)> = Vec::new();
+    for entry in entries {
+        let (selector, goes) = match &entry.command {
+            Command::Stop { who: selector }
+            | Command::Kill { who: selector }
+            | Command::Powerloss { who: selector } => (selector, true),
+            Command::Start { who: selector } | Command::Restart { who: selector } => (selector, false),
+            _ => continue,
+        };
+        let BrokerSelector::Ids(ids) = selector else { continue };
+        let ids: BTreeSet<BrokerId> = ids.iter().copied().collect();
+        down.retain(|(id, _)| !ids.contains(id));
+        if goes {
+            down.extend(ids.into_iter().map(|id| (id, entry.clone())));
+        }
+    }
+    // One command may have stopped several brokers; only those that stayed down count.
+    let only = |(id, entry): (BrokerId, HistoryEntry)| {
+        let selector = BrokerSelector::Ids(vec![id]);
+        let command = match entry.command {
+            Command::Stop { .. } => Command::Stop { who: selector },
+            Command::Powerloss { .. } => Command::Powerloss { who: selector },
+            _ => Command::Kill { who: selector },
+        };
+        HistoryEntry { command, ..entry }
+    };
+    down.into_iter().map(only).collect()
+}
+
+/// The index of the first command after the last heal before the last fault. `None`: there was no fault.
+fn start_index(entries: &[HistoryEntry]) -> Option<usize> {
+    let is_heal = |entry: &HistoryEntry| entry.command == Command::Heal;
+    let last = entries.iter().rposition(|entry| role_of(&entry.command) == CommandRole::Fault && !is_heal(entry))?;
+    Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
+}
+
+/// `2.1 s`, for readers.
+fn format_elapsed(time: Duration) -> String {
+    let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    if ms < 1_000 { format!("{ms} ms") } else { format!("{}.{} s", ms / 1_000, ms % 1_000 / 100) }
+}
+
+fn run_line(time: Duration) -> Option<String> {
+    let rounded = Duration::from_millis(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    (!rounded.is_zero()).then(|| format!("run {}", duration_argument(rounded)))
+}
+
+/// The summary of a command from its manual, for the middle of a sentence.
+fn summary(command: &Command) -> String {
+    let line = command.to_string();
+    let begins = |name: &str| line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+    let doc = command_docs().into_iter().filter(|doc| begins(&doc.name)).max_by_key(|doc| doc.name.len());
+    let mut text = doc.map_or_else(|| line.clone(), |doc| doc.summary);
+    if text.chars().nth(1).is_some_and(char::is_lowercase) {
+        text[..1].make_ascii_lowercase();
+    }
+    text
+}
+
+/// The text of the lesson. Outputs are `…`; `with_answers` replaces them by those of a simulated cluster.
+///
+/// # Errors
+/// If there was no fault yet.
+pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<String, String> {
+    let all = resolve_undos(&history.entries);
+    let begin = start_index(&all).ok_or("nothing was broken yet: break something first")?;
+    let (before, since) = all.split_at(begin);
+    let first = since.iter().position(|entry| role_of(&entry.command) == CommandRole::Fault).unwrap_or(0);
+    let mut set_up: Vec<HistoryEntry> =
+        before.iter().filter(|entry| role_of(&entry.command) == CommandRole::SetUp).cloned().collect();
+    set_up.extend(brokers_down(before));
+    set_up.sort_by_key(|entry| entry.started_at);
+    set_up.extend(since[..first].iter().filter(|entry| role_of(&entry.command) == CommandRole::SetUp).cloned());
+    let done: Vec<&HistoryEntry> =
+        since[first..].iter().filter(|entry| role_of(&entry.command) != CommandRole::Ignored).collect();
+    let included: Vec<&HistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
+    let mut made = create_external_topics(&included, &history.topics);
+    made.append(&mut set_up);
+    let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
+    let mut text = lesson_header(history, name, &lines.join(", "));
+    write_set_up(&mut text, &made, done[0].started_at);
+    let mut until = done[0].started_at;
+    text.push_str("\n## What was done\n");
+    for entry in &done {
+        write_entry(&mut text, entry, entry.started_at.saturating_sub(until), history.seed.is_some());
+        until = entry.ended_at;
+    }
+    if let Some(line) = run_line(history.now.saturating_sub(until)) {
+        write!(text, "\n## Afterwards\n\nTime passes.\n\n```kafkarium\n{line}\n```\n").expect("a string takes it");
+    }
+    Ok(text)
+}
+
+/// The approximate duration of the lesson, in the cluster's time.
+pub fn lesson_duration(history: &CommandHistory) -> Duration {
+    let all = resolve_undos(&history.entries);
+    let since = &all[start_index(&all).unwrap_or(0)..];
+    let first = since.iter().find(|entry| role_of(&entry.command) == CommandRole::Fault);
+    history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
+}
+
+fn lesson_header(history: &CommandHistory, name: &str, lines: &str) -> String {
+    let title = name.replace(['-', '_'], " ");
+    let (seed, live) = (history.seed.unwrap_or(1), if history.seed.is_none() { "live: true\n" } else { "" });
+    let brokers = history.brokers;
+    let on = match history.seed {
+        Some(seed) => format!("the simulated world of seed {seed}"),
+        None => "a live cluster".to_owned(),
+    };
+    format!(
+        "---\ntitle: {title}\nteaches: what comes of {lines}\nneeds: {brokers} brokers\nseed: \
+         {seed}\n{live}---\nSaved from {on}. Explain here what the reader sees.\n"
+    )
+}
+
+/// Writes the commands before the first fault, at most two seconds apart.
+fn write_set_up(text: &mut String, set_up: &[HistoryEntry], end: Duration) {
+    if set_up.is_empty() {
+        return;
+    }
+    text.push_str("\n```kafkarium\n");
+    let next = set_up.iter().skip(1).map(|entry| entry.started_at).chain([end]);
+    for (entry, next) in set_up.iter().zip(next) {
+        writeln!(text, "{}", entry.command).expect("a string takes it");
+        if let Some(line) = run_line(next.saturating_sub(entry.ended_at).min(SET_UP_PAUSE_MAX)) {
+            writeln!(text, "{line}").expect("a string takes it");
+        }
+    }
+    text.push_str("```\n");
+}
+
+fn write_entry(text: &mut String, entry: &HistoryEntry, after: Duration, has_output: bool) {
+    let summary = summary(&entry.command);
+    match run_line(after) {
+        Some(_) => writeln!(text, "\nAfter {}: {summary}.\n", format_elapsed(after)),
+        None => writeln!(text, "\nAnd: {summary}.\n"),
+    }
+    .expect("a string takes it");
+    text.push_str("```kafkarium\n");
+    if let Some(line) = run_line(after) {
+        writeln!(text, "{line}").expect("a string takes it");
+    }
+    writeln!(text, "{}", entry.command).expect("a string takes it");
+    if has_output {
+        writeln!(text, "----\n{OUTPUT_PLACEHOLDER}").expect("a string takes it");
+    }
+    text.push_str("```\n");
+}

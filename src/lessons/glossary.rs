@@ -1,0 +1,311 @@
+//! Kafka's terms, each with a sentence and the lesson that explains it, for `kafkarium demos --terms`, the manual and
+//! the console's help.
+//!
+//! Invariants: the lesson has the term in bold where it explains it, and no earlier lesson uses the term (tested).
+//!
+//! Not here: the display of terms.
+
+use super::builtin::BUILTIN_LESSONS;
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct GlossaryTerm {
+    /// The term, and synonyms after a comma.
+    pub name: &'static str,
+    pub sentence: &'static str,
+    /// The name of the lesson that explains it.
+    pub lesson: &'static str,
+}
+
+const fn term(name: &'static str, lesson: &'static str, sentence: &'static str) -> GlossaryTerm {
+    GlossaryTerm { name, sentence, lesson }
+}
+
+/// All terms, in alphabetical order.
+pub const GLOSSARY: &[GlossaryTerm] = &[
+    term(
+        "acks=all",
+        "leader-failover",
+        "The leader answers a producer only when every replica in sync has the record.",
+    ),
+    term("advertised.listeners", "cannot-connect", "The addresses of a broker that clients receive and connect to."),
+    term("at least once", "at-most-at-least", "Each record is processed, and after a crash some are processed twice."),
+    term("at most once", "at-most-at-least", "Each record is processed once or, after a crash, not at all."),
+    term("broker", "what-kafka-is-for", "One of Kafka's servers. Several brokers together are a cluster."),
+    term(
+        "broker epoch",
+        "wiped-disk",
+        "A number that a broker gets each time it starts, so that it is not taken for what it was before.",
+    ),
+    term("candidate", "split-vote", "A voter that asks the other voters to make it the controller."),
+    term("cleaner", "compaction", "The part of a broker that removes old records from compacted topics."),
+    term(
+        "committed",
+        "follow-one-record",
+        "Every replica in sync has the record, and enough are in sync: consumers can read it.",
+    ),
+    term("compaction", "compaction", "Kafka deletes a record when a newer one has the same key."),
+    term("consumer", "what-kafka-is-for", "A program that reads records."),
+    term(
+        "consumer group",
+        "one-to-four-consumers",
+        "Consumers that share partitions: each partition is read by one of them.",
+    ),
+    term(
+        "controlled shutdown",
+        "crash-and-shutdown",
+        "A broker hands its partitions to other leaders before it stops.",
+    ),
+    term("controller", "leader-failover", "The broker that decides which replica leads each partition."),
+    term(
+        "cooperative",
+        "ways-to-share",
+        "A way to rebalance in which members keep the partitions that do not move to another member.",
+    ),
+    term(
+        "dead letter topic",
+        "unreadable-record",
+        "Where a consumer puts records that it cannot process, so that it can continue.",
+    ),
+    term("eager", "ways-to-share", "A way to rebalance in which all members first give back all their partitions."),
+    term(
+        "eligible leader replica, ELR",
+        "all-replicas-down",
+        "A replica that is not in sync now, but is known to have every committed record: it may lead.",
+    ),
+    term("fenced", "zombie-leader", "Shut out: the others refuse requests from a server or client that was replaced."),
+    term("follower", "follow-one-record", "A replica that copies what its leader has."),
+    term("generation", "one-to-four-consumers", "A number of a consumer group that rises with each rebalance."),
+    term("group coordinator", "consumer-dies", "The broker that keeps track of a consumer group."),
+    term("heartbeat", "consumer-dies", "A message that says “I am alive”."),
+    term("high watermark", "follow-one-record", "A mark in the log: consumers can read the records below it."),
+    term(
+        "idempotent",
+        "exactly-once",
+        "A producer that numbers its batches, so that none is written twice when it tries again.",
+    ),
+    term("in sync", "follow-one-record", "A replica is in sync while it keeps up with its leader."),
+    term("ISR", "leader-failover", "All replicas of a partition that are in sync."),
+    term("key", "keys-and-partitions", "A part of the record that decides which partition the record goes to."),
+    term(
+        "lag",
+        "one-to-four-consumers",
+        "How many records there are between a group's committed offset and the end of the log.",
+    ),
+    term(
+        "last stable offset, LSO",
+        "open-transaction",
+        "Consumers with read_committed read up to here: what follows may belong to an open transaction.",
+    ),
+    term("leader", "what-kafka-is-for", "The replica that producers write to and that the others copy."),
+    term("leader epoch", "leader-failover", "A number of a partition that rises with each new leader."),
+    term("log", "follow-one-record", "The records of a partition in their order. New ones are added at the end."),
+    term("member", "one-to-four-consumers", "A consumer that belongs to a consumer group."),
+    term(
+        "metadata log",
+        "kill-the-controller",
+        "The log with every decision of the controller. Each voter keeps a copy.",
+    ),
+    term(
+        "min.insync.replicas",
+        "follow-one-record",
+        "The leader refuses a write with acks=all while fewer replicas than this are in sync.",
+    ),
+    term("offset", "follow-one-record", "A record's place in the log of its partition, counted from 0."),
+    term(
+        "partition",
+        "what-kafka-is-for",
+        "A part of a topic with a log of its own. Kafka keeps order only within a partition.",
+    ),
+    term("pre-vote", "split-vote", "A voter asks whether it would be elected, before it calls an election."),
+    term(
+        "preferred leader",
+        "leaders-pile-up",
+        "The first broker in a partition's list of replicas. It leads when it can.",
+    ),
+    term("producer", "what-kafka-is-for", "A program that writes records."),
+    term("quorum", "lose-the-quorum", "A majority of the voters, which every decision needs."),
+    term(
+        "quota",
+        "noisy-neighbour",
+        "How much a client may write, read or ask for per second before brokers let it wait.",
+    ),
+    term("reassignment", "add-a-broker", "Moving a partition's replicas to other brokers."),
+    term(
+        "rebalance",
+        "one-to-four-consumers",
+        "A consumer group assigns its partitions again, because a member has joined or left.",
+    ),
+    term("record", "what-kafka-is-for", "What a producer writes: a value, and often a key."),
+    term("replica", "what-kafka-is-for", "One of the copies of a partition, each on another broker."),
+    term("retention", "retention-overtakes", "How long Kafka keeps records before it deletes them."),
+    term("schema", "renamed-on-friday", "Which fields records have, and what they mean."),
+    term(
+        "schema registry",
+        "renamed-on-friday",
+        "A server that keeps schemas, and refuses one that would break readers.",
+    ),
+    term("segment", "retention-overtakes", "A piece of a log. Kafka deletes old records only by whole segments."),
+    term("session", "consumer-dies", "The time for which a broker or a consumer is trusted while it is silent."),
+    term(
+        "session timeout",
+        "consumer-dies",
+        "How long a consumer group waits for a heartbeat before it continues without a member.",
+    ),
+    term(
+        "share group",
+        "queue-or-log",
+        "Consumers that share records: each record goes to one of them, and comes again if it is not acknowledged.",
+    ),
+    term(
+        "static member",
+        "rolling-deployment",
+        "A member with a name that stays: its partitions wait for it while it restarts.",
+    ),
+    term("tombstone", "compaction", "A record with a key and no value. It deletes the key from a compacted topic."),
+    term("topic", "what-kafka-is-for", "A named collection of records, divided into partitions."),
+    term("transaction", "exactly-once", "Records and offsets that count together: all of them or none."),
+    term(
+        "unclean election",
+        "acks-all-is-not-enough",
+        "A replica that was not in sync is made the leader. Records may be lost.",
+    ),
+    term("under-replicated", "rolling-restart", "Some replica of the partition is not in sync."),
+    term("voter", "kill-the-controller", "A server that takes part in electing the controller."),
+    term("zombie", "zombie-leader", "A leader that has been replaced and does not know it."),
+];
+
+impl GlossaryTerm {
+    /// The title of its lesson, without parsing all lessons: the help is opened often.
+    pub fn lesson_title(&self) -> &'static str {
+        let source = BUILTIN_LESSONS.iter().find(|(name, _)| *name == self.lesson).map_or("", |(_, source)| source);
+        source.lines().find_map(|line| line.strip_prefix("title: ")).unwrap_or(self.lesson)
+    }
+
+    pub fn synonyms(&self) -> impl Iterator<Item = &'static str> {
+        self.name.split(", ")
+    }
+
+    /// The byte where a text first uses the term: a complete word, also in the plural, with a first letter of any case.
+    pub fn find_in(&self, text: &str) -> Option<usize> {
+        self.synonyms().filter_map(|word| find_word(text, word)).min()
+    }
+}
+
+fn find_word(text: &str, word: &str) -> Option<usize> {
+    let is_part = |letter: char| letter.is_alphanumeric() || letter == '-' || letter == '_';
+    let is_acronym = word.chars().all(char::is_uppercase);
+    let (text, word) = if is_acronym {
+        (text.to_owned(), word.to_owned())
+    } else {
+        (text.to_ascii_lowercase(), word.to_ascii_lowercase())
+    };
+    let is_full_word = |at: &usize| {
+        let after = &text[at + word.len()..];
+        let after = after.strip_prefix('s').unwrap_or(after);
+        // `replica.lag.time.max.ms` is no use of “lag”.
+        let after = after.strip_prefix('.').unwrap_or(after);
+        let is_inside = |letter: char| is_part(letter) || letter == '.';
+        !text[..*at].chars().next_back().is_some_and(is_inside) && !after.chars().next().is_some_and(is_part)
+    };
+    text.match_indices(&word).map(|(at, _)| at).find(is_full_word)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{lessons, parse_builtin};
+    use kafkarium_observer::lesson_model::{Lesson, ScenePart, TextSpan};
+
+    /// The text of a lesson that readers see, in order. Bold text has `**` around it.
+    fn prose(lesson: &Lesson) -> String {
+        let mut text = String::new();
+        for part in lesson.scenes.iter().flat_map(|scene| &scene.parts) {
+            match part {
+                ScenePart::Text(paragraph) => {
+                    for span in &paragraph.spans {
+                        let mark = if matches!(span, TextSpan::Strong(_)) { "**" } else { "" };
+                        text.extend([mark, span.text(), mark]);
+                    }
+                }
+                ScenePart::Question(question) => {
+                    text.push_str(&question.text);
+                    for choice in &question.choices {
+                        text.extend(["\n", &choice.text, "\n", &choice.explanation]);
+                    }
+                }
+                ScenePart::Commands(_) | ScenePart::HiddenCommands(_) => {}
+            }
+            text.push('\n');
+        }
+        without_titles(&text)
+    }
+
+    /// Titles of lessons are in quotes.
+    fn without_titles(text: &str) -> String {
+        text.split('“')
+            .enumerate()
+            .map(
+                |(index, piece)| {
+                    if index == 0 { piece } else { piece.split_once('”').map_or(piece, |(_, rest)| rest) }
+                },
+            )
+            .collect()
+    }
+
+    #[test]
+    fn every_term_has_a_lesson_that_explains_it_before_it_is_used() {
+        let mut wrong = Vec::new();
+        for term in GLOSSARY {
+            let Some(lesson) = parse_builtin(term.lesson).filter(|lesson| lesson.title == term.lesson_title()) else {
+                wrong.push(format!("{}: there is no lesson {}", term.name, term.lesson));
+                continue;
+            };
+            let source = lesson.source.as_str();
+            let is_explained = term.synonyms().any(|word| {
+                let bold = |word: &str| source.to_lowercase().contains(&format!("**{}", word.to_lowercase()));
+                bold(word)
+            });
+            if !is_explained {
+                wrong.push(format!("{}: {} does not explain it in bold", term.name, term.lesson));
+            }
+        }
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    }
+
+    #[test]
+    fn terms_are_in_order_and_each_is_there_once() {
+        let names: Vec<String> = GLOSSARY.iter().map(|term| term.name.to_lowercase()).collect();
+        assert!(names.is_sorted() && names.windows(2).all(|pair| pair[0] != pair[1]), "{names:?}");
+        assert!(GLOSSARY.iter().all(|term| term.sentence.ends_with('.') && term.sentence.chars().count() <= 110));
+    }
+
+    #[test]
+    fn no_term_is_used_before_a_lesson_has_explained_it() {
+        let index_of = |name: &str| lessons().iter().position(|lesson| lesson.name == name);
+        let mut wrong = Vec::new();
+        for (index, lesson) in lessons().iter().enumerate() {
+            let text = prose(lesson);
+            for term in GLOSSARY {
+                let (Some(used), Some(explained)) = (term.find_in(&text), index_of(term.lesson)) else { continue };
+                let bold =
+                    term.synonyms().filter_map(|word| text.to_lowercase().find(&format!("**{}", word.to_lowercase())));
+                let is_late = index < explained || (index == explained && bold.min().is_some_and(|bold| used < bold));
+                if is_late {
+                    let from = text[..used].rfind('\n').map_or(0, |newline| newline + 1);
+                    let line = text[from..].lines().next().unwrap_or_default();
+                    wrong.push(format!("{} uses {} before it is explained: {line}", lesson.name, term.name));
+                }
+            }
+        }
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    }
+
+    #[test]
+    fn a_term_is_found_as_a_whole_word() {
+        let isr = GLOSSARY.iter().find(|term| term.name == "ISR").expect("a term");
+        assert_eq!(isr.find_in("not in is, nor min.isr, but the ISR."), Some(32));
+        let leader = GLOSSARY.iter().find(|term| term.name == "leader").expect("a term");
+        assert_eq!(leader.find_in("Leaders lead."), Some(0));
+        assert_eq!(leader.find_in("leadership, leaderless, a.leader.b"), None);
+    }
+}

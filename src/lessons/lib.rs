@@ -1,0 +1,22 @@
+//! Lessons as texts: the parser, the lessons that ship, their terms, and courses made of them.
+//!
+//! Invariant: a lesson is parsed completely before it starts, and errors have their line ([`parse_lesson`]).
+//!
+//! Not here: playing a lesson on a cluster (`kafkarium_cluster::player`), and showing it (`cli`, `tui`).
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod builtin;
+pub mod course;
+mod from_history;
+mod glossary;
+mod parse;
+#[cfg(test)]
+mod style_tests;
+mod summary;
+
+pub use builtin::{BUILTIN_LESSONS, OLD_NAMES, lesson, lessons, next_lesson, parse_builtin};
+pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
+pub use glossary::{GLOSSARY, GlossaryTerm};
+pub use parse::{LessonParseError, PlanReader, parse_lesson, parse_lesson_with};
+pub use summary::{duration_minutes, takeaway};

@@ -1,0 +1,560 @@
+//! Parses a Markdown file into a [`Lesson`].
+//!
+//! A lesson begins with a header between `---` (title, teaches, level, needs, set, seed, live, secure). Headings start
+//! scenes. A code block with the tag `kafkarium` has one command per line; a command after `! ` has to be refused, and
+//! the lines after `----` are the expected output of the last one. A quote that begins with `[!PREDICT]` is a question:
+//! its list has the answers, `[x]` marks the right one, and the lines after an answer explain it. A condition in a code
+//! span is a claim. A comment `<!-- kafkarium … -->` has hidden commands that run on a copy of the cluster. A block
+//! with the tag `plan` is a fault plan (`sim --emit-plan`): the lesson plays in the run of that seed.
+//!
+//! Invariant: errors are found here, before anything starts, and have a line number.
+//!
+//! Not here: the grammars of Markdown (`pulldown-cmark`) and of the command language.
+
+use kafkarium_command::values::{Setting, Speed, parse_duration};
+use kafkarium_command::{Command, ParseError, Predicate, parse_line};
+use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_engine::controller::static_config::set_static;
+use kafkarium_observer::lesson_model::{
+    CommandBlock, ExpectedOutput, Lesson, LessonFocus, LessonLine, LineAction, Paragraph, QuizChoice, QuizQuestion,
+    Scene, ScenePart, TextSpan,
+};
+use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
+use std::ops::Range;
+use std::str::FromStr;
+
+/// The tag of a block of commands.
+const TAG: &str = "kafkarium";
+/// The tag of a fault plan.
+const PLAN: &str = "plan";
+/// The line between commands and their output.
+const OUTPUT_SEPARATOR: &str = "----";
+/// The prefix of a command that has to be refused.
+const MUST_FAIL_PREFIX: &str = "! ";
+/// The beginning and end of hidden commands.
+const HIDDEN_BLOCK_MARKERS: (&str, &str) = ("<!-- kafkarium", "-->");
+/// The beginning of a question.
+const PREDICT: &str = "[!PREDICT]";
+
+/// An error in a lesson, with its line.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{file}:{line}: {reason}")]
+pub struct LessonParseError {
+    pub file: String,
+    /// The line, from 1.
+    pub line: usize,
+    /// The error.
+    pub reason: String,
+}
+
+/// Checks a fault plan, and returns its seed and its number of brokers, or an error.
+pub type PlanReader = fn(&str) -> Result<(u64, u8), String>;
+
+/// Parses a lesson without a fault plan, as all shipped ones are.
+///
+/// # Errors
+/// The first error. A fault plan is one.
+pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
+    parse_lesson_with(file, source, |_| Err("only the simulator reads it".to_owned()))
+}
+
+/// Parses a lesson. `file` is its name in errors; its last part without `.md` is the name of the lesson.
+///
+/// # Errors
+/// The first error.
+pub fn parse_lesson_with(file: &str, source: &str, read_plan: PlanReader) -> Result<Lesson, LessonParseError> {
+    let name = file.rsplit(['/', '\\']).next().unwrap_or(file);
+    let lesson = Lesson {
+        name: name.strip_suffix(".md").unwrap_or(name).to_owned(),
+        file: file.to_owned(),
+        title: String::new(),
+        teaches: String::new(),
+        level: None,
+        brokers: 3,
+        settings: Vec::new(),
+        seed: 1,
+        is_live: false,
+        is_secure: false,
+        plan: None,
+        scenes: Vec::new(),
+        source: source.to_owned(),
+    };
+    let options = Options::ENABLE_YAML_STYLE_METADATA_BLOCKS | Options::ENABLE_TASKLISTS;
+    let events = Parser::new_ext(source, options).into_offset_iter().peekable();
+    let line_ends = source.match_indices('\n').map(|(at, _)| at).collect();
+    let mut reader = LessonParser { source, line_ends, events, read_plan, lesson };
+    let read = reader.read();
+    read.map_err(|(at, reason)| LessonParseError { file: file.to_owned(), line: reader.line_of(at), reason })?;
+    Ok(reader.lesson)
+}
+
+/// An error, at a byte of the source.
+type ErrorAtOffset = (usize, String);
+
+struct LessonParser<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> {
+    source: &'a str,
+    line_ends: Vec<usize>,
+    events: std::iter::Peekable<I>,
+    read_plan: PlanReader,
+    lesson: Lesson,
+}
+
+impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
+    /// The line of a byte, from 1.
+    fn line_of(&self, at: usize) -> usize {
+        self.line_ends.partition_point(|end| *end < at) + 1
+    }
+
+    fn read(&mut self) -> Result<(), ErrorAtOffset> {
+        match self.events.peek() {
+            Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), _)) => self.parse_header()?,
+            _ => return Err((0, "a demo begins with its facts: title, teaches, needs and seed between `---`".into())),
+        }
+        self.lesson.scenes.push(Scene { title: self.lesson.title.clone(), parts: Vec::new() });
+        let mut item_depth = 0_u32;
+        while let Some((event, range)) = self.events.next() {
+            match event {
+                Event::Start(Tag::Heading { .. }) => {
+                    let title = self.parse_spans(TagEndKind::Heading)?;
+                    let title = title.iter().map(TextSpan::text).collect();
+                    self.lesson.scenes.push(Scene { title, parts: Vec::new() });
+                }
+                Event::Start(Tag::Paragraph) => self.parse_paragraph(&range, item_depth > 0)?,
+                Event::Start(Tag::List(_)) => {}
+                Event::Start(Tag::Item) => {
+                    item_depth += 1;
+                    // The text of a tight list has no paragraphs.
+                    let is_tight = !matches!(self.events.peek(), Some((Event::Start(Tag::Paragraph), _)));
+                    if is_tight {
+                        let line = self.line_of(range.start);
+                        let spans = self.parse_spans(TagEndKind::Item)?;
+                        self.push(ScenePart::Text(Paragraph { line, is_item: true, spans }));
+                        item_depth -= 1;
+                    }
+                }
+                Event::End(TagEnd::Item) => item_depth -= 1,
+                Event::End(_) => {}
+                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == TAG => {
+                    let block = self.parse_block(&range)?;
+                    self.push(ScenePart::Commands(block));
+                }
+                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN => {
+                    self.parse_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
+                }
+                Event::Start(Tag::HtmlBlock) => {
+                    let block = self.parse_hidden_block(&range)?;
+                    self.push(ScenePart::HiddenCommands(block));
+                }
+                Event::Start(Tag::BlockQuote(_)) => {
+                    let question = self.parse_question(&range)?;
+                    self.push(ScenePart::Question(question));
+                }
+                _ => {
+                    return Err((
+                        range.start,
+                        "a lesson consists of text, lists, questions and blocks of commands".into(),
+                    ));
+                }
+            }
+        }
+        self.lesson.scenes.retain(|scene| !scene.parts.is_empty());
+        if self.lesson.lines().next().is_none() {
+            return Err((self.source.len(), format!("nothing happens: no block is tagged `{TAG}`")));
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, part: ScenePart) {
+        self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
+    }
+
+    /// Parses the header between the `---` at the beginning.
+    fn parse_header(&mut self) -> Result<(), ErrorAtOffset> {
+        self.events.next();
+        let mut at = 0;
+        for (event, range) in self.events.by_ref() {
+            match event {
+                Event::Text(text) => {
+                    at = range.start;
+                    for line in text.split_inclusive('\n') {
+                        parse_header_line(&mut self.lesson, line.trim()).map_err(|reason| (at, reason))?;
+                        at += line.len();
+                    }
+                }
+                Event::End(TagEnd::MetadataBlock(_)) => break,
+                _ => {}
+            }
+        }
+        let missing = [("title", self.lesson.title.is_empty()), ("teaches", self.lesson.teaches.is_empty())];
+        match missing.iter().find(|(_, is_missing)| *is_missing) {
+            Some((key, _)) => Err((at, format!("`{key}:` is missing"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Parses the fault plan.
+    fn parse_plan(&mut self) -> Result<(), String> {
+        let mut text = String::new();
+        for (event, _) in self.events.by_ref() {
+            match event {
+                Event::Text(part) => text.push_str(&part),
+                _ => break,
+            }
+        }
+        if self.lesson.is_live {
+            return Err("the run of a seed is simulated: it cannot be `live: true`".to_owned());
+        }
+        (self.lesson.seed, self.lesson.brokers) = (self.read_plan)(&text)?;
+        self.lesson.plan = Some(text.into());
+        Ok(())
+    }
+
+    fn parse_paragraph(&mut self, range: &Range<usize>, is_item: bool) -> Result<(), ErrorAtOffset> {
+        let spans = self.parse_spans(TagEndKind::Paragraph)?;
+        self.push(ScenePart::Text(Paragraph { line: self.line_of(range.start), is_item, spans }));
+        Ok(())
+    }
+
+    /// Parses the text up to the end of a tag.
+    fn parse_spans(&mut self, end: TagEndKind) -> Result<Vec<TextSpan>, ErrorAtOffset> {
+        let mut spans: Vec<TextSpan> = Vec::new();
+        let mut is_strong = false;
+        for (event, range) in self.events.by_ref() {
+            let plain = match event {
+                Event::End(tag) if end.is(tag) => break,
+                Event::Start(Tag::Strong | Tag::Emphasis) => {
+                    is_strong = true;
+                    continue;
+                }
+                Event::End(TagEnd::Strong | TagEnd::Emphasis) => {
+                    is_strong = false;
+                    continue;
+                }
+                Event::Code(text) => {
+                    let claim = Predicate::from_str(&text).ok().map(|claim| TextSpan::Claim(claim, text.to_string()));
+                    spans.push(claim.unwrap_or_else(|| TextSpan::Code(text.to_string())));
+                    continue;
+                }
+                Event::Text(text) => text.to_string(),
+                Event::SoftBreak => " ".to_owned(),
+                // Of a link only the text remains.
+                Event::Start(Tag::Link { .. }) | Event::End(TagEnd::Link) => continue,
+                _ => return Err((range.start, "a paragraph has only plain, `code` and **strong** text".to_owned())),
+            };
+            match (spans.last_mut(), is_strong) {
+                (Some(TextSpan::Plain(before)), false) | (Some(TextSpan::Strong(before)), true) => {
+                    before.push_str(&plain)
+                }
+                (_, true) => spans.push(TextSpan::Strong(plain)),
+                (_, false) => spans.push(TextSpan::Plain(plain)),
+            }
+        }
+        Ok(spans)
+    }
+
+    /// Parses commands and their output.
+    fn parse_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ErrorAtOffset> {
+        let mut end = outer.start;
+        for (event, range) in self.events.by_ref() {
+            match event {
+                Event::End(TagEnd::CodeBlock) => break,
+                _ => end = range.end,
+            }
+        }
+        self.parse_commands(outer.start..end)
+    }
+
+    /// Parses hidden commands.
+    fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ErrorAtOffset> {
+        for (event, _) in self.events.by_ref() {
+            if matches!(event, Event::End(TagEnd::HtmlBlock)) {
+                break;
+            }
+        }
+        let text = &self.source[outer.clone()];
+        let (begin, end) = HIDDEN_BLOCK_MARKERS;
+        let first = text.lines().next().unwrap_or_default().trim();
+        let Some(length) = text.find(end).filter(|_| first == begin) else {
+            return Err((
+                outer.start,
+                format!("a comment holds commands that no reader sees: `{begin}`, lines, `{end}`"),
+            ));
+        };
+        let block = self.parse_commands(outer.start..outer.start + length)?;
+        match block.lines.iter().find(|line| !matches!(line.action, LineAction::Command(_) | LineAction::Advance(_))) {
+            Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
+            None => Ok(block),
+        }
+    }
+
+    /// Parses the commands after the first line, which only opens the block, and the output of the last one.
+    fn parse_commands(&self, outer: Range<usize>) -> Result<CommandBlock, ErrorAtOffset> {
+        let (mut block, end) = (CommandBlock::default(), outer.end);
+        let opened = &self.source[outer.clone()];
+        let mut at = outer.start + opened.find('\n').map_or(opened.len(), |newline| newline + 1);
+        while at < end {
+            let rest = &self.source[at..end];
+            let length = rest.find('\n').map_or(rest.len(), |newline| newline + 1);
+            let text = rest[..length].trim();
+            if text == OUTPUT_SEPARATOR {
+                let range = at + length..end;
+                let output = self.source[range.clone()].trim_end().to_owned();
+                block.expected = Some(ExpectedOutput { line: self.line_of(range.start), range, text: output });
+                break;
+            }
+            if !text.is_empty() && !text.starts_with('#') {
+                let refused = text.strip_prefix(MUST_FAIL_PREFIX);
+                let action = parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
+                let must_fail = refused.is_some();
+                if must_fail && !matches!(action, LineAction::Command(_)) {
+                    return Err((at, format!("`{text}`: only a command can be refused")));
+                }
+                block.lines.push(LessonLine { number: self.line_of(at), text: text.to_owned(), must_fail, action });
+            }
+            at += length;
+        }
+        if block.lines.is_empty() {
+            return Err((outer.start, "a block without commands".to_owned()));
+        }
+        Ok(block)
+    }
+
+    /// Parses a question and its choices.
+    fn parse_question(&mut self, outer: &Range<usize>) -> Result<QuizQuestion, ErrorAtOffset> {
+        let line = self.line_of(outer.start);
+        let mut question = QuizQuestion { line, text: String::new(), choices: Vec::new() };
+        let mut is_right = None;
+        let mut lines: Vec<String> = vec![String::new()];
+        for (event, range) in self.events.by_ref() {
+            match event {
+                Event::End(TagEnd::BlockQuote(_)) => break,
+                Event::Start(Tag::Item) => {
+                    lines = vec![String::new()];
+                    is_right = None;
+                }
+                Event::TaskListMarker(is_checked) => is_right = Some(is_checked),
+                Event::Text(text) | Event::Code(text) => lines.last_mut().expect("a line").push_str(&text),
+                Event::SoftBreak | Event::HardBreak => lines.push(String::new()),
+                Event::End(TagEnd::Paragraph) if question.text.is_empty() => question.text = lines.join(" "),
+                Event::End(TagEnd::Item) => {
+                    let Some(is_right) = is_right else {
+                        return Err((range.start, "a choice begins with `[ ]` or `[x]`".to_owned()));
+                    };
+                    let text = lines[0].trim().to_owned();
+                    let explanation = lines[1..].iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
+                    if !is_right && explanation.is_empty() {
+                        return Err((range.start, format!("`{text}` is wrong: say why on the next line")));
+                    }
+                    question.choices.push(QuizChoice { text, is_right, explanation });
+                }
+                _ => {}
+            }
+        }
+        let Some(text) = question.text.strip_prefix(PREDICT) else {
+            return Err((outer.start, format!("a quote is a question: it begins with `{PREDICT}`")));
+        };
+        question.text = text.trim().to_owned();
+        let right = question.choices.iter().filter(|choice| choice.is_right).count();
+        if question.text.is_empty() || right != 1 || question.choices.len() < 2 {
+            return Err((outer.start, "a question needs its text, two choices at least, and one that is right".into()));
+        }
+        Ok(question)
+    }
+}
+
+/// The tag that ends a text.
+#[derive(Clone, Copy)]
+enum TagEndKind {
+    Heading,
+    Paragraph,
+    Item,
+}
+
+impl TagEndKind {
+    fn is(self, end: TagEnd) -> bool {
+        matches!(
+            (self, end),
+            (TagEndKind::Heading, TagEnd::Heading(_))
+                | (TagEndKind::Paragraph, TagEnd::Paragraph)
+                | (TagEndKind::Item, TagEnd::Item)
+        )
+    }
+}
+
+/// Parses a fact: `seed: 7`.
+fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
+    if line.is_empty() {
+        return Ok(());
+    }
+    let Some((key, value)) = line.split_once(':') else { return Err(format!("`{line}` is no fact: write `seed: 7`")) };
+    let value = value.trim();
+    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is no number"));
+    match key.trim() {
+        "title" => lesson.title = value.to_owned(),
+        "teaches" => lesson.teaches = value.to_owned(),
+        "set" => lesson.settings = parse_settings(value)?,
+        "level" => lesson.level = Some(value.parse()?),
+        "seed" => lesson.seed = number(value)?,
+        "live" => lesson.is_live = value.parse().map_err(|_| format!("live is true or false, not `{value}`"))?,
+        "secure" => {
+            lesson.is_secure = value.parse().map_err(|_| format!("secure is true or false, not `{value}`"))?;
+            // A simulated cluster has neither TLS nor users.
+            lesson.is_live |= lesson.is_secure;
+        }
+        "needs" => {
+            let count = value.split_whitespace().next().unwrap_or_default();
+            lesson.brokers = u8::try_from(number(count)?)
+                .ok()
+                .filter(|brokers| (1..=9).contains(brokers))
+                .ok_or("a cluster has 1 to 9 brokers: needs: 3 brokers")?;
+        }
+        other => {
+            return Err(format!(
+                "`{other}` is no fact of a demo: title, teaches, level, needs, set, seed, live, secure"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Settings of the brokers, separated by spaces: each as for `--set`.
+fn parse_settings(text: &str) -> Result<Vec<Setting>, String> {
+    let mut config = ClusterConfig::preset(Timing::Lab, "", 3);
+    let setting = |text: &str| {
+        let setting = Setting::from_str(text)?;
+        set_static(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;
+        Ok(setting)
+    };
+    text.split_whitespace().map(setting).collect()
+}
+
+/// Parses a line of a block.
+fn parse_action(text: &str) -> Result<LineAction, String> {
+    let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
+    let rest = rest.trim();
+    match verb {
+        // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
+        "run" if !rest.is_empty() && !rest.starts_with("until") => parse_duration(rest).map(LineAction::Advance),
+        "run" | "pause" | "step" | "rewind" | "branch" if !rest.starts_with("until") => {
+            Err(format!("`{verb}` is the reader's, not the demo's: write `run 2s`"))
+        }
+        "pace" => Speed::from_str(rest).map(|speed| LineAction::Pace(speed.permille)).map_err(|error| error.clone()),
+        "focus" => LessonFocus::from_str(rest).map(LineAction::LessonFocus),
+        "mark" if !rest.is_empty() => Ok(LineAction::Mark(rest.to_owned())),
+        "mark" => Err("`mark` needs a name".to_owned()),
+        _ => {
+            let line = rest.strip_prefix("until ").filter(|_| verb == "run").map(|what| format!("wait {what}"));
+            let command = parse_line(line.as_deref().unwrap_or(text)).map_err(|error| match error {
+                ParseError::Usage { reason, usage } if !usage.is_empty() => format!("{reason} ({usage})"),
+                error => error.to_string(),
+            })?;
+            if command.is_console_local() {
+                return Err(format!("`{verb}` is about a console, not about a cluster"));
+            }
+            Ok(LineAction::Command(Box::<Command>::new(command)))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HEADER: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 5 brokers\nseed: 7\nlive: true\n---\n";
+
+    fn lesson(body: &str) -> Lesson {
+        parse_lesson("demos/leader-failover.md", &format!("{HEADER}{body}")).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    fn parse_error(source: &str) -> String {
+        parse_lesson("a.md", source).expect_err("wrong").to_string()
+    }
+
+    #[test]
+    fn header_scenes_text_and_commands_are_read_with_their_lines() {
+        let lesson = lesson(
+            "Every partition has **one** leader, here `leader orders-0 = 1`.\n\n```kafkarium\n# a comment\nrun 2s\n\
+             kill leader of orders-0\n```\n## Again\n- one `acks`\n- **two**\n\n```kafkarium\nrun until isr orders-0 = 1,2\n\
+             broker list\n----\n1 up\n2 up\n```\n",
+        );
+        assert_eq!(
+            (lesson.name.as_str(), lesson.brokers, lesson.seed, lesson.is_live),
+            ("leader-failover", 5, 7, true)
+        );
+        let titles: Vec<&str> = lesson.scenes.iter().map(|scene| scene.title.as_str()).collect();
+        assert_eq!(titles, ["The leader dies", "Again"]);
+        let ScenePart::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
+        assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
+        assert!(
+            matches!(&paragraph.spans[3], TextSpan::Claim(Predicate::Leader { .. }, text) if text == "leader orders-0 = 1")
+        );
+        let lines: Vec<(usize, &str)> = lesson.lines().map(|line| (line.number, line.text.as_str())).collect();
+        assert_eq!(lines[..2], [(12, "run 2s"), (13, "kill leader of orders-0")]);
+        let ScenePart::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
+        assert!(item.is_item && matches!(&item.spans[1], TextSpan::Code(code) if code == "acks"));
+        assert!(
+            matches!(&lesson.scenes[1].parts[1], ScenePart::Text(item) if item.spans == [TextSpan::Strong("two".to_owned())])
+        );
+        let expected = lesson.blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
+        assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
+        assert_eq!(&lesson.source[expected.range], "1 up\n2 up\n");
+        assert!(matches!(&lesson.lines().nth(2).expect("a line").action, LineAction::Command(wait)
+            if matches!(**wait, Command::Wait { .. })));
+    }
+
+    #[test]
+    fn a_question_has_choices_and_a_sentence_for_each_wrong_one() {
+        let lesson = lesson(
+            "> [!PREDICT] What happens\n> to writes?\n> - [ ] They are `lost`.\n>   No: they are\n>   on both.\n\
+             > - [x] They are retried.\n\n```kafkarium\nrun 1s\n```\n",
+        );
+        let ScenePart::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
+        assert_eq!(question.text, "What happens to writes?");
+        assert_eq!(question.choices[0].text, "They are lost.");
+        assert_eq!(question.choices[0].explanation, "No: they are on both.");
+        assert_eq!(question.choices.iter().map(|choice| choice.is_right).collect::<Vec<_>>(), [false, true]);
+    }
+
+    #[test]
+    fn a_comment_holds_commands_that_no_reader_sees() {
+        let lesson = lesson(
+            "Told.\n<!-- kafkarium\n# what if\nkill 2\n! expect alive = 3\n----\nalive is 2.\n-->\nTold too.\n\n\
+             ```kafkarium\nrun 1s\n```\n",
+        );
+        let parts = &lesson.scenes[0].parts;
+        let [ScenePart::Text(_), ScenePart::HiddenCommands(aside), ScenePart::Text(after), ScenePart::Commands(_)] =
+            &parts[..]
+        else {
+            panic!("{parts:?}")
+        };
+        let lines: Vec<(usize, &str)> = aside.lines.iter().map(|line| (line.number, line.text.as_str())).collect();
+        assert_eq!(lines, [(11, "kill 2"), (12, "! expect alive = 3")]);
+        let expected = aside.expected.as_ref().expect("an answer");
+        assert_eq!((expected.line, expected.text.as_str()), (14, "alive is 2."));
+        assert_eq!(&lesson.source[expected.range.clone()], "alive is 2.\n");
+        assert_eq!((after.text().as_str(), lesson.lines().count()), ("Told too.", 1));
+        let wrong = |comment: &str| parse_error(&format!("{HEADER}Told.\n{comment}\n"));
+        assert!(wrong("<!-- note -->").starts_with("a.md:9: a comment holds commands that no reader sees"));
+        assert!(wrong("<!-- kafkarium\nfocus cluster\n-->").contains("an aside has no reader"));
+        assert!(wrong("<!-- kafkarium\n-->").contains("a block without commands"));
+    }
+
+    #[test]
+    fn an_error_has_its_line_and_the_nearest_command() {
+        assert!(parse_error("Hello.\n").starts_with("a.md:1: a demo begins with its facts"));
+        assert_eq!(
+            parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
+            "a.md:4: `colour` is no fact of a demo: title, teaches, level, needs, set, seed, live, secure"
+        );
+        assert_eq!(parse_error("---\ntitle: a\n---\n"), "a.md:3: `teaches:` is missing");
+        let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
+        assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");
+        assert!(parse_error(&format!("{HEADER}Text only.\n")).contains("nothing happens"));
+        assert!(parse_error(&format!("{HEADER}> [!PREDICT] Who?\n> - [ ] I.\n> - [x] You.\n")).contains("say why"));
+        assert!(parse_error(&format!("{HEADER}> Just so.\n")).contains("begins with `[!PREDICT]`"));
+        assert!(parse_error(&format!("{HEADER}```kafkarium\nquit\n```\n")).contains("about a console"));
+        assert!(
+            parse_error(&format!("{HEADER}```kafkarium\n! run 2s\n```\n")).contains("only a command can be refused")
+        );
+    }
+}

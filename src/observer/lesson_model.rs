@@ -1,0 +1,282 @@
+//! The parts of a lesson.
+//!
+//! Invariants: every part has its line number in the file. A question has at least one right answer, and each wrong one
+//! has an explanation.
+//!
+//! Not here: Markdown (`parse`).
+
+use crate::view::PartitionName;
+use kafkarium_command::values::Setting;
+use kafkarium_command::{Command, Predicate};
+use std::ops::Range;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Lesson {
+    /// Its name: that of its file without `.md`.
+    pub name: String,
+    /// The path of its file, as it was given.
+    pub file: String,
+    pub title: String,
+    /// What the reader learns, in a few words.
+    pub teaches: String,
+    /// Its audience; `None` if the file does not name one.
+    pub level: Option<LessonLevel>,
+    /// How many brokers its cluster has.
+    pub brokers: u8,
+    /// Settings of its brokers that differ from Kafka's defaults, by Kafka's names.
+    pub settings: Vec<Setting>,
+    /// The seed of its simulation.
+    pub seed: u64,
+    /// Whether it also runs on a live cluster.
+    pub is_live: bool,
+    /// Whether its cluster is secured as with `--secure`: then it only runs on a live cluster.
+    pub is_secure: bool,
+    /// The plan of the simulated run that it is played in, with clients and faults, in the format of plan files; `None`: only the lesson's
+    /// commands change the cluster.
+    pub plan: Option<Arc<str>>,
+    /// Its scenes, one per heading. The text before the first heading has the lesson's title.
+    pub scenes: Vec<Scene>,
+    /// The text of its file.
+    pub source: String,
+}
+
+/// The audience of a lesson, in the order of learning.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LessonLevel {
+    /// Developers of programs that use Kafka, and people new to Kafka.
+    Beginners,
+    /// Operators of clusters.
+    Operators,
+    /// People with an interest in how Kafka works inside.
+    Experts,
+}
+
+impl LessonLevel {
+    /// Every level, the first one first.
+    pub const ALL: [LessonLevel; 3] = [LessonLevel::Beginners, LessonLevel::Operators, LessonLevel::Experts];
+
+    /// Its name, in files and after “for”.
+    pub fn name(self) -> &'static str {
+        match self {
+            LessonLevel::Beginners => "beginners",
+            LessonLevel::Operators => "operators",
+            LessonLevel::Experts => "experts",
+        }
+    }
+}
+
+impl FromStr for LessonLevel {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<LessonLevel, String> {
+        let found = LessonLevel::ALL.into_iter().find(|level| level.name() == text);
+        found.ok_or_else(|| format!("level is beginners, operators or experts, not `{text}`"))
+    }
+}
+
+/// The parts under one heading.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Scene {
+    /// The heading.
+    pub title: String,
+    /// In order.
+    pub parts: Vec<ScenePart>,
+}
+
+/// A piece of a scene.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ScenePart {
+    /// Text.
+    Text(Paragraph),
+    /// Commands on the cluster.
+    Commands(CommandBlock),
+    /// A question.
+    Question(QuizQuestion),
+    /// Commands on a copy of the cluster, which the reader does not see.
+    HiddenCommands(CommandBlock),
+}
+
+/// A paragraph, or an item of a list.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Paragraph {
+    /// Its line in the file, from 1.
+    pub line: usize,
+    /// Whether it is an item of a list.
+    pub is_item: bool,
+    /// Its text.
+    pub spans: Vec<TextSpan>,
+}
+
+impl Paragraph {
+    /// Its text without markup.
+    pub fn text(&self) -> String {
+        self.spans.iter().map(TextSpan::text).collect()
+    }
+}
+
+/// A piece of text of one kind.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TextSpan {
+    /// Plain words.
+    Plain(String),
+    /// Emphasized text.
+    Strong(String),
+    /// A name, a setting, a command.
+    Code(String),
+    /// A statement about the cluster, which has to be true when it is shown.
+    Claim(Predicate, String),
+}
+
+impl TextSpan {
+    /// Its words.
+    pub fn text(&self) -> &str {
+        match self {
+            TextSpan::Plain(text) | TextSpan::Strong(text) | TextSpan::Code(text) | TextSpan::Claim(_, text) => text,
+        }
+    }
+}
+
+/// Commands that run one after the other.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct CommandBlock {
+    /// One command a line.
+    pub lines: Vec<LessonLine>,
+    /// The expected output of the last one, if the lesson has it.
+    pub expected: Option<ExpectedOutput>,
+}
+
+/// One command of a block.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LessonLine {
+    /// Its line in the file, from 1.
+    pub number: usize,
+    /// Its text in the file.
+    pub text: String,
+    /// Whether the command has to fail (`! produce …`): its output is then the reason.
+    pub must_fail: bool,
+    pub action: LineAction,
+}
+
+/// What a line of a block does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LineAction {
+    /// A command of the command language.
+    Command(Box<Command>),
+    /// `run 2s`: time passes.
+    Advance(Duration),
+    /// `pace 0.1`: the speed of the cluster's clock, in thousandths.
+    Pace(u32),
+    /// `focus partition orders-0`: the part of the console to look at.
+    LessonFocus(LessonFocus),
+    /// `mark NAME`: a time to return to.
+    Mark(String),
+}
+
+/// The part of the console to look at.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LessonFocus {
+    /// `cluster`: brokers and partitions.
+    Cluster,
+    /// `partition orders-0`: the replicas of a partition.
+    Partition(PartitionName),
+    /// `group app`: a consumer group.
+    Group(Arc<str>),
+    /// `quorum`: the voters.
+    Quorum,
+    /// `wire produce`: messages that match the words.
+    Wire(String),
+    /// `pipelines`: applications and their topics.
+    Pipelines,
+}
+
+impl FromStr for LessonFocus {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<LessonFocus, String> {
+        let (screen, object) = text.split_once(' ').unwrap_or((text, ""));
+        let object = object.trim();
+        let partition = || {
+            let (topic, partition) = object.rsplit_once('-')?;
+            Some(LessonFocus::Partition(PartitionName::new(topic, partition.parse().ok()?)))
+        };
+        match screen {
+            "cluster" if object.is_empty() => Ok(LessonFocus::Cluster),
+            "quorum" if object.is_empty() => Ok(LessonFocus::Quorum),
+            "pipelines" if object.is_empty() => Ok(LessonFocus::Pipelines),
+            "wire" => Ok(LessonFocus::Wire(object.to_owned())),
+            "group" if !object.is_empty() => Ok(LessonFocus::Group(object.into())),
+            "partition" => partition().ok_or_else(|| "focus on which partition? `focus partition orders-0`".to_owned()),
+            _ => {
+                Err("focus takes cluster, partition orders-0, group app, quorum, pipelines, or wire with words"
+                    .to_owned())
+            }
+        }
+    }
+}
+
+/// A beat of a lesson as it was shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ShownPart {
+    /// A scene begins: its title.
+    Scene(String),
+    Text(Paragraph),
+    /// A command that was run.
+    Command {
+        /// The line of the demo.
+        line: LessonLine,
+        /// The output of the command; may be empty.
+        output: String,
+    },
+    /// A question.
+    Question(QuizQuestion),
+}
+
+/// The expected output of a command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExpectedOutput {
+    /// The first line of the output in the file, from 1.
+    pub line: usize,
+    /// The position of the output in the source, in bytes.
+    pub range: Range<usize>,
+    pub text: String,
+}
+
+/// A question that asks the reader for a prediction.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QuizQuestion {
+    /// Its line in the file, from 1.
+    pub line: usize,
+    /// The question.
+    pub text: String,
+    /// The possible answers.
+    pub choices: Vec<QuizChoice>,
+}
+
+/// An answer to choose.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct QuizChoice {
+    /// The answer.
+    pub text: String,
+    /// Whether it is right.
+    pub is_right: bool,
+    /// The explanation: it is shown after this answer, and with the right one.
+    pub explanation: String,
+}
+
+impl Lesson {
+    /// Every command that changes its cluster, in order, without those of asides.
+    pub fn lines(&self) -> impl Iterator<Item = &LessonLine> {
+        self.blocks().flat_map(|block| &block.lines)
+    }
+
+    /// Every block of such commands, in order.
+    pub fn blocks(&self) -> impl Iterator<Item = &CommandBlock> {
+        self.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
+            ScenePart::Commands(block) => Some(block),
+            ScenePart::Text(_) | ScenePart::Question(_) | ScenePart::HiddenCommands(_) => None,
+        })
+    }
+}

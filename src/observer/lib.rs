@@ -1,0 +1,16 @@
+//! The observed state of a cluster and its history: views for the console, and the facts behind them, the same for every host.
+//!
+//! Not here: drawing (`tui`), and the sources of the data (`hosts`).
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+pub mod client_counters;
+pub mod cluster_api;
+pub mod command_history;
+pub mod ledger;
+pub mod lesson_model;
+pub mod messages;
+pub mod observation;
+pub mod pipelines;
+pub mod rules;
+pub mod view;

@@ -1,0 +1,455 @@
+//! A ring buffer of messages, with their sender and their fate. Both hosts record into one.
+//!
+//! Invariants: there are at most [`CAPACITY`] messages, and [`CAPACITY_OF_CLIENTS`] older requests of clients, which heartbeats and fetches would
+//! otherwise displace within a second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size, description and errors are
+//! computed when a message is shown, once. Recording never changes the behaviour of the cluster.
+//!
+//! Not here: when a host records (`sim/world/wire_capture.rs`, `live/wire_capture.rs`), and the descriptions of messages (`summary`).
+
+mod fields;
+mod summary;
+
+use crate::view::{LinkTraffic, WireEnd, WireMessage, WireRequest, WireState, WireView};
+use kafkarium_command::link_faults::{CLIENTS, Link};
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::codec::{Request, RequestHeader, Response};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_protocol::peer::{PeerBody, PeerMessage};
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::{Arc, OnceLock};
+use summary::MessageSummary;
+
+/// How many messages are kept.
+pub const CAPACITY: usize = 512;
+/// How many older messages of clients are kept besides.
+const CAPACITY_OF_CLIENTS: usize = 64;
+/// The APIs that every client calls continually.
+const ROUTINE_APIS: [&str; 7] = [
+    "Fetch",
+    "Heartbeat",
+    "ConsumerGroupHeartbeat",
+    "ShareGroupHeartbeat",
+    "Metadata",
+    "ApiVersions",
+    "FindCoordinator",
+];
+
+/// Identifies a message in flight.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MessageKey {
+    /// Between brokers: sender, receiver and correlation id.
+    Peer(BrokerId, BrokerId, u64, MessageRole),
+    /// Between a client and a broker: the connection, and the number of the request on it.
+    Client(ConnectionId, u64, MessageRole),
+}
+
+/// Whether a message is a request or a response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MessageRole {
+    Request,
+    Response,
+}
+
+impl MessageKey {
+    /// The key of the response to a request, or of the request of a response.
+    fn counterpart(self) -> MessageKey {
+        let opposite = |role| if role == MessageRole::Request { MessageRole::Response } else { MessageRole::Request };
+        match self {
+            MessageKey::Peer(from, to, number, role) => MessageKey::Peer(to, from, number, opposite(role)),
+            MessageKey::Client(connection, number, role) => MessageKey::Client(connection, number, opposite(role)),
+        }
+    }
+}
+
+/// The contents of a message.
+#[derive(Debug, Clone)]
+pub enum MessageBody {
+    /// Between brokers.
+    Peer(PeerMessage),
+    /// From a client.
+    Request(RequestHeader, Request),
+    /// To a client, with the header of its request.
+    Response(RequestHeader, Response),
+    /// A message whose contents are too large to be kept.
+    Outline(MessageOutline),
+}
+
+/// The known facts of a message without its contents.
+#[derive(Debug, Clone)]
+pub struct MessageOutline {
+    api: &'static str,
+    version: Option<i16>,
+    correlation_id: u64,
+    is_response: bool,
+    size: u64,
+}
+
+impl MessageOutline {
+    /// For a message between brokers, with its size in bytes.
+    pub fn from_peer(message: &PeerMessage, size: u64) -> MessageOutline {
+        let (api, is_response) = (summary::api_of_peer(message), matches!(message.body, PeerBody::Response(_)));
+        MessageOutline { api, version: None, correlation_id: message.correlation_id, is_response, size }
+    }
+
+    /// For a client's message, with the size of its records.
+    pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> MessageOutline {
+        let correlation_id = u64::from(header.correlation_id.cast_unsigned());
+        let (api, version) = (header.api.name(), Some(header.version));
+        MessageOutline { api, version, correlation_id, is_response, size: bytes as u64 }
+    }
+}
+
+#[derive(Debug)]
+struct RecordedBody {
+    body: MessageBody,
+    summary: OnceLock<MessageSummary>,
+}
+
+#[derive(Debug, Clone)]
+struct RingEntry {
+    id: u64,
+    key: MessageKey,
+    sent: Instant,
+    from: WireEnd,
+    to: WireEnd,
+    state: WireState,
+    recorded: Arc<RecordedBody>,
+}
+
+impl RingEntry {
+    fn api(&self) -> &'static str {
+        match &self.recorded.body {
+            MessageBody::Peer(message) => summary::api_of_peer(message),
+            MessageBody::Request(header, _) | MessageBody::Response(header, _) => header.api.name(),
+            MessageBody::Outline(outline) => outline.api,
+        }
+    }
+
+    /// Whether it belongs to a client's request that is not routine.
+    fn is_notable_client_message(&self) -> bool {
+        let is_client = |end: &WireEnd| matches!(end, WireEnd::Client(_));
+        (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api())
+    }
+
+    fn summary(&self) -> &MessageSummary {
+        self.recorded.summary.get_or_init(|| summary::summarize(&self.recorded.body))
+    }
+
+    fn to_wire_message(&self, hidden_before: u32) -> WireMessage {
+        let summary = self.summary();
+        WireMessage {
+            id: self.id,
+            sent_us: self.sent.0 / 1_000,
+            from: self.from.clone(),
+            to: self.to.clone(),
+            api: summary.api,
+            version: summary.version,
+            correlation_id: summary.correlation_id,
+            is_response: summary.is_response,
+            size: summary.size,
+            summary: Arc::clone(&summary.text),
+            error: summary.error,
+            state: self.state,
+            hidden_before,
+        }
+    }
+}
+
+/// A bounded buffer of the latest messages, with the delivery state of each.
+#[derive(Debug, Clone, Default)]
+pub struct MessageRing {
+    /// The newest.
+    entries: VecDeque<RingEntry>,
+    /// Older messages of clients, without the routine ones.
+    older: VecDeque<RingEntry>,
+    next_id: u64,
+    /// How many messages have arrived, and the last one of them.
+    arrivals: (u64, u64),
+}
+
+impl MessageRing {
+    /// Records that a message was sent. The oldest one makes room.
+    pub fn record_sent(&mut self, at: Instant, key: MessageKey, from: WireEnd, to: WireEnd, body: MessageBody) {
+        if self.entries.len() == CAPACITY {
+            self.older.extend(self.entries.pop_front().filter(RingEntry::is_notable_client_message));
+            if self.older.len() > CAPACITY_OF_CLIENTS {
+                self.older.pop_front();
+            }
+        }
+        let recorded = Arc::new(RecordedBody { body, summary: OnceLock::new() });
+        let state = WireState::InFlight(None);
+        self.entries.push_back(RingEntry { id: self.next_id, key, sent: at, from, to, state, recorded });
+        self.next_id += 1;
+    }
+
+    /// A message is in flight, and is expected to arrive at that time. False if the ring does not know it.
+    pub fn set_arrival_time(&mut self, key: MessageKey, at: Instant) -> bool {
+        self.set_state(key, WireState::InFlight(Some(at.0 / 1_000))).is_some()
+    }
+
+    /// A link holds a message. False if the ring does not know it.
+    pub fn record_held(&mut self, key: MessageKey) -> bool {
+        self.set_state(key, WireState::Held).is_some()
+    }
+
+    /// A message has arrived. False if the ring does not know it.
+    pub fn record_delivered(&mut self, key: MessageKey, at: Instant) -> bool {
+        let id = self.set_state(key, WireState::Delivered(at.0 / 1_000));
+        if let Some(id) = id {
+            self.arrivals = (self.arrivals.0 + 1, id);
+        }
+        id.is_some()
+    }
+
+    /// A message will never arrive. False if the ring does not know it.
+    pub fn record_dropped(&mut self, key: MessageKey, at: Instant, why: &'static str) -> bool {
+        self.set_state(key, WireState::Dropped(at.0 / 1_000, why)).is_some()
+    }
+
+    /// Drops the messages in flight to receivers that are gone.
+    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&WireEnd) -> bool) {
+        let all = self.older.iter_mut().chain(&mut self.entries);
+        for entry in all.filter(|entry| entry.state.is_in_flight() && is_closed(&entry.to)) {
+            entry.state = WireState::Dropped(at.0 / 1_000, "connection reset");
+        }
+    }
+
+    /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost it, or it is no longer in flight.
+    fn set_state(&mut self, key: MessageKey, state: WireState) -> Option<u64> {
+        let newest = self.older.iter_mut().chain(&mut self.entries).rev().find(|entry| entry.key == key);
+        let entry = newest.filter(|entry| entry.state.is_in_flight())?;
+        entry.state = state;
+        Some(entry.id)
+    }
+
+    fn entry(&self, id: u64) -> Option<&RingEntry> {
+        let first = self.entries.front()?.id;
+        match id.checked_sub(first) {
+            Some(index) => self.entries.get(usize::try_from(index).ok()?),
+            None => self.older.iter().find(|entry| entry.id == id),
+        }
+    }
+
+    /// All messages, in the order in which they were sent.
+    fn all(&self) -> impl Iterator<Item = &RingEntry> {
+        self.older.iter().chain(&self.entries)
+    }
+
+    /// The key and the state of a message; `None` if the ring has lost it.
+    pub fn find(&self, id: u64) -> Option<(MessageKey, WireState)> {
+        self.entry(id).map(|entry| (entry.key, entry.state))
+    }
+
+    /// The API of a message, and `orders-app → broker 1`.
+    pub fn api_and_route(&self, id: u64) -> Option<(&'static str, String)> {
+        self.entry(id).map(|entry| (entry.api(), format!("{} → {}", entry.from, entry.to)))
+    }
+
+    /// How many messages have arrived so far, and the id of the last one.
+    pub fn arrivals(&self) -> (u64, u64) {
+        self.arrivals
+    }
+
+    /// Whether a message matches a filter: see [`WireRequest::filter`].
+    pub fn matches_filter(&self, id: u64, terms: &str) -> bool {
+        let filter = MessageFilter::parse(terms);
+        let matches_term = |entry: &RingEntry| {
+            (filter.has_routine || !entry.summary().is_routine) && filter.matches(&entry.to_wire_message(0))
+        };
+        self.entry(id).is_some_and(matches_term)
+    }
+
+    /// What was sent from one end to another (a broker, or the clients) in the last second and neither lost nor held, as far as the ring goes
+    /// back.
+    pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
+        let since = now.0.saturating_sub(1_000_000_000);
+        let first = self.entries.front().filter(|_| self.entries.len() == CAPACITY).map_or(0, |entry| entry.sent.0);
+        let is = |end: &WireEnd, broker: BrokerId| match end {
+            WireEnd::Broker(id) => *id == broker,
+            WireEnd::Client(_) => broker == CLIENTS,
+        };
+        let mut traffic =
+            LinkTraffic { over_ms: now.0.saturating_sub(since.max(first)) / 1_000_000, ..LinkTraffic::default() };
+        let mut messages = 0;
+        for entry in self.entries.iter().rev().take_while(|entry| entry.sent.0 >= since) {
+            let passes = !matches!(entry.state, WireState::Dropped(..) | WireState::Held);
+            if passes && is(&entry.from, from) && is(&entry.to, to) {
+                messages += 1;
+                traffic.bytes += entry.summary().size;
+            }
+        }
+        traffic.messages = Some(messages);
+        traffic
+    }
+
+    /// The id that the next message gets.
+    pub fn next_id(&self) -> u64 {
+        self.next_id
+    }
+
+    /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
+    pub fn view(&self, request: &WireRequest, is_paused: bool) -> WireView {
+        let filter = MessageFilter::parse(&request.filter);
+        // A fetch is not routine if its response is not.
+        let notable: BTreeSet<MessageKey> = self
+            .all()
+            .filter(|entry| !entry.summary().is_routine && entry.summary().is_response)
+            .map(|entry| entry.key.counterpart())
+            .collect();
+        let mut messages: Vec<WireMessage> = Vec::new();
+        // Ids are consecutive, and messages that are not kept have ids too.
+        let mut next = self.all().next().map_or(0, |entry| entry.id);
+        for entry in self.all() {
+            let is_undelivered = matches!(entry.state, WireState::Dropped(..) | WireState::Held);
+            let is_routine = entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
+            let message = entry.to_wire_message(u32::try_from(entry.id - next).unwrap_or(u32::MAX));
+            if (is_routine && !request.routine && !filter.has_routine) || !filter.matches(&message) {
+                continue;
+            }
+            next = entry.id + 1;
+            messages.push(message);
+        }
+        let find = |id: u64| messages.iter().find(|message| message.id == id);
+        let next = || match is_paused {
+            true => messages.iter().filter(|message| message.state.is_in_flight()).min_by_key(arrival_key),
+            false => None,
+        };
+        let chosen = request.selected.and_then(find).or_else(next).or(messages.last());
+        let detail = chosen.and_then(|message| {
+            let entry = self.entry(message.id)?;
+            Some(fields::message_detail(entry.id, &entry.recorded.body))
+        });
+        WireView { messages, recorded: self.entries.len() + self.older.len(), detail, ..WireView::default() }
+    }
+}
+
+/// When a message arrives; messages that a link holds come last.
+fn arrival_key(message: &&WireMessage) -> (u64, u64) {
+    match message.state {
+        WireState::InFlight(Some(at_us)) => (at_us, message.id),
+        _ => (u64::MAX, message.id),
+    }
+}
+
+/// Words that a message has to match, or must not match.
+struct MessageFilter {
+    terms: Vec<(bool, String)>,
+    /// Whether it includes routine messages.
+    has_routine: bool,
+}
+
+impl MessageFilter {
+    fn parse(text: &str) -> MessageFilter {
+        let word = |word: &str| match word.strip_prefix('!') {
+            Some(rest) => (false, rest.to_lowercase()),
+            None => (true, word.to_lowercase()),
+        };
+        let (routine, terms): (Vec<_>, Vec<_>) = text
+            .split_whitespace()
+            .map(word)
+            .filter(|(_, word)| !word.is_empty())
+            .partition(|(is_required, word)| *is_required && word == "routine");
+        MessageFilter { terms, has_routine: !routine.is_empty() }
+    }
+
+    fn matches(&self, message: &WireMessage) -> bool {
+        self.terms.iter().all(|(is_required, word)| matches_term(message, word) == *is_required)
+    }
+}
+
+fn matches_term(message: &WireMessage, word: &str) -> bool {
+    if word == "error" {
+        return message.error.is_some() || matches!(message.state, WireState::Dropped(..));
+    }
+    let end = |end: &WireEnd| match end {
+        WireEnd::Broker(id) => id.to_string() == word,
+        WireEnd::Client(name) => name.to_lowercase().contains(word),
+    };
+    if end(&message.from) || end(&message.to) {
+        return true;
+    }
+    let is_number = word.bytes().all(|byte| byte.is_ascii_digit());
+    !is_number && (message.api.to_lowercase().contains(word) || message.summary.to_lowercase().contains(word))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::peer::{BeginQuorumEpochRequest, PeerRequest};
+
+    fn key(number: u64) -> MessageKey {
+        MessageKey::Peer(BrokerId(1), BrokerId(2), number, MessageRole::Request)
+    }
+
+    fn filled(count: u64) -> MessageRing {
+        let mut ring = MessageRing::default();
+        for number in 0..count {
+            let request = BeginQuorumEpochRequest { epoch: 7, leader: BrokerId(1) };
+            let body = PeerBody::Request(PeerRequest::BeginQuorumEpoch(request));
+            let message = PeerMessage { correlation_id: number, cause: None, body };
+            let (from, to) = (WireEnd::Broker(BrokerId(1)), WireEnd::Broker(BrokerId(2)));
+            ring.record_sent(Instant::from_millis(number), key(number), from, to, MessageBody::Peer(message));
+        }
+        ring
+    }
+
+    #[test]
+    fn the_oldest_message_is_evicted_and_its_updates_are_ignored() {
+        let mut ring = filled(CAPACITY as u64 + 3);
+        ring.record_delivered(key(0), Instant::from_millis(9));
+        let view = ring.view(&WireRequest::default(), false);
+        assert_eq!((view.messages.len(), view.messages[0].id), (CAPACITY, 3));
+        assert!(view.messages.iter().all(|message| message.state.is_in_flight()));
+    }
+
+    #[test]
+    fn a_client_request_outlives_routine_messages() {
+        let mut ring = MessageRing::default();
+        let (client, broker) = (WireEnd::Client("shop".into()), WireEnd::Broker(BrokerId(1)));
+        for number in 0..CAPACITY as u64 + 100 {
+            let api = if number == 7 { "Produce" } else { "Fetch" };
+            let outline = MessageOutline { api, version: None, correlation_id: number, is_response: false, size: 1 };
+            let key = MessageKey::Client(ConnectionId(1), number, MessageRole::Request);
+            ring.record_sent(
+                Instant::from_millis(number),
+                key,
+                client.clone(),
+                broker.clone(),
+                MessageBody::Outline(outline),
+            );
+        }
+        ring.record_delivered(MessageKey::Client(ConnectionId(1), 7, MessageRole::Request), Instant::from_millis(900));
+        let view = ring.view(&WireRequest::default(), false);
+        let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
+        assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPACITY + 1));
+        assert_eq!(view.messages[0].state, WireState::Delivered(900_000));
+        assert_eq!(ring.find(7).map(|(_, state)| state), Some(WireState::Delivered(900_000)));
+        assert!(ring.find(8).is_none());
+    }
+
+    #[test]
+    fn a_final_state_does_not_change() {
+        let mut ring = filled(1);
+        ring.record_held(key(0));
+        ring.record_dropped(key(0), Instant::from_millis(5), "link is cut");
+        ring.record_delivered(key(0), Instant::from_millis(6));
+        assert_eq!(
+            ring.view(&WireRequest::default(), false).messages[0].state,
+            WireState::Dropped(5_000, "link is cut")
+        );
+    }
+
+    #[test]
+    fn all_terms_of_a_filter_have_to_match() {
+        let mut ring = filled(2);
+        ring.record_dropped(key(1), Instant::from_millis(5), "link is cut");
+        let shown = |filter: &str| {
+            let request = WireRequest { filter: filter.to_owned(), ..WireRequest::default() };
+            ring.view(&request, false).messages.iter().map(|message| message.id).collect::<Vec<_>>()
+        };
+        assert_eq!(shown("beginq 2"), [0, 1]);
+        assert_eq!(shown("beginq error"), [1]);
+        assert_eq!(shown("!error"), [0]);
+        assert!(shown("3").is_empty() && shown("produce").is_empty());
+    }
+}

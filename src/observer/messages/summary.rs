@@ -1,0 +1,226 @@
+//! The size, summary and error of each message as text.
+//!
+//! Invariant: the summary uses only the first [`SUMMARY_FIELDS`] fields, so the time does not depend on the message's
+//! size.
+//!
+//! Not here: the fields of the selected message (`fields`).
+
+use super::{MessageBody, MessageOutline};
+use kafkarium_command::link_faults::estimated_size;
+use kafkarium_engine::controller::secrets;
+use kafkarium_protocol::codec;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::field_tree::{self, FieldTree};
+use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
+use kafkarium_protocol::schema::FieldType;
+use std::sync::Arc;
+
+/// The maximum number of fields that a summary uses.
+const SUMMARY_FIELDS: usize = 48;
+
+/// The data of a message in the list.
+#[derive(Debug)]
+pub(super) struct MessageSummary {
+    pub api: &'static str,
+    pub version: Option<i16>,
+    pub correlation_id: u64,
+    pub is_response: bool,
+    pub size: u64,
+    pub text: Arc<str>,
+    pub error: Option<&'static str>,
+    /// A heartbeat, or a fetch without news.
+    pub is_routine: bool,
+}
+
+pub(super) fn summarize(body: &MessageBody) -> MessageSummary {
+    match body {
+        MessageBody::Peer(message) => summarize_peer(message),
+        MessageBody::Request(..) | MessageBody::Response(..) => summarize_client(body),
+        MessageBody::Outline(outline) => summarize_outline(outline),
+    }
+}
+
+fn summarize_outline(outline: &MessageOutline) -> MessageSummary {
+    let MessageOutline { api, version, correlation_id, is_response, size } = *outline;
+    let kibibytes = size / 1_024;
+    let text = match (api, is_response) {
+        ("Fetch", true) => format!("records {kibibytes} KiB"),
+        (_, true) => format!("{api} answer {kibibytes} KiB"),
+        (_, false) => format!("{api} {kibibytes} KiB"),
+    };
+    let text = text.into();
+    MessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
+}
+
+fn summarize_client(body: &MessageBody) -> MessageSummary {
+    let (header, is_response) = match body {
+        MessageBody::Request(header, _) => (header, false),
+        MessageBody::Response(header, _) => (header, true),
+        MessageBody::Peer(_) | MessageBody::Outline(_) => unreachable!("a client's message"),
+    };
+    let api = header.api.name();
+    let (frame, tree) = frame_and_tree(body, SUMMARY_FIELDS);
+    let found = FrameScan::from_frame(&frame, tree.as_ref());
+    let error = found.error.filter(|_| is_response);
+    let is_heartbeat = matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
+    let is_routine = error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
+    let mut summary = match (api, is_response) {
+        ("Produce", true) => "ack".to_owned(),
+        ("Fetch", true) if found.records > 0 => "records".to_owned(),
+        (_, true) => format!("{api} answer"),
+        (_, false) => api.to_owned(),
+    };
+    for part in [error.map(str::to_owned), found.subject] {
+        summary.extend(part.map(|part| format!(" {part}")));
+    }
+    MessageSummary {
+        api,
+        version: Some(header.version),
+        correlation_id: u64::try_from(header.correlation_id).unwrap_or_default(),
+        is_response,
+        size: frame.len() as u64 + 4,
+        text: summary.into(),
+        error,
+        is_routine,
+    }
+}
+
+/// The subject, first error and record bytes in the first fields of a frame.
+#[derive(Default)]
+struct FrameScan {
+    /// `orders-0 @12`, `billing`.
+    subject: Option<String>,
+    error: Option<&'static str>,
+    /// Bytes of record batches.
+    records: usize,
+}
+
+impl FrameScan {
+    fn from_frame(frame: &[u8], tree: Option<&FieldTree>) -> FrameScan {
+        let mut found = FrameScan::default();
+        let (mut topic, mut partition, mut offset, mut group) = (None, None, None, None);
+        for node in tree.iter().flat_map(|tree| &tree.nodes) {
+            let text = || node.format_value(frame);
+            match node.name {
+                "ErrorCode" if found.error.is_none() => {
+                    let code = text().parse().unwrap_or_default();
+                    found.error =
+                        Some(ErrorCode::from_code(code)).filter(|error| !error.is_none()).map(ErrorCode::name);
+                }
+                "Name" | "Topic" | "TopicName" if node.kind == FieldType::String => _ = topic.get_or_insert_with(text),
+                "Index" | "Partition" | "PartitionIndex" => _ = partition.get_or_insert_with(text),
+                "FetchOffset" | "BaseOffset" | "CommittedOffset" => _ = offset.get_or_insert_with(text),
+                "GroupId" => _ = group.get_or_insert_with(text),
+                "Records" => found.records += node.content.as_ref().map_or(0, ExactSizeIterator::len),
+                _ => {}
+            }
+        }
+        let location = match (topic.filter(|topic| topic != "null"), partition) {
+            (Some(topic), Some(partition)) => Some(format!("{topic}-{partition}")),
+            (topic, _) => topic,
+        };
+        let offset = offset.filter(|offset| !offset.starts_with('-')).map(|offset| format!("@{offset}"));
+        let group = group.filter(|group| group != "null" && !group.is_empty());
+        let parts: Vec<String> = [location.or(group), offset].into_iter().flatten().collect();
+        found.subject = Some(parts.join(" ")).filter(|subject| !subject.is_empty());
+        found
+    }
+}
+
+/// A client's message as it is encoded, without its length and with secrets hidden, and its fields.
+pub(super) fn frame_and_tree(body: &MessageBody, max_fields: usize) -> (Vec<u8>, Option<FieldTree>) {
+    let bytes = match body {
+        MessageBody::Peer(_) | MessageBody::Outline(_) => None,
+        MessageBody::Request(header, request) => {
+            codec::encode_request(header, secrets::redact_request(request).as_ref().unwrap_or(request)).ok()
+        }
+        MessageBody::Response(header, response) => {
+            codec::encode_response(header, secrets::redact_response(response).as_ref().unwrap_or(response)).ok()
+        }
+    };
+    let Some(bytes) = bytes.map(|frame| frame.to_bytes()) else { return (Vec::new(), None) };
+    let frame = bytes.get(4..).unwrap_or_default().to_vec();
+    let tree = match body {
+        MessageBody::Response(header, _) => field_tree::from_response(header.api, header.version, &frame, max_fields),
+        _ => field_tree::from_request(&frame, max_fields),
+    };
+    (frame, tree.ok())
+}
+
+/// The API of a message between brokers.
+pub(super) fn api_of_peer(message: &PeerMessage) -> &'static str {
+    match &message.body {
+        PeerBody::Request(request) => request.api_name(),
+        PeerBody::Response(response) => response.api_name(),
+    }
+}
+
+fn summarize_peer(message: &PeerMessage) -> MessageSummary {
+    let (api, is_response) = (api_of_peer(message), matches!(message.body, PeerBody::Response(_)));
+    let (summary, error, is_routine) = match &message.body {
+        PeerBody::Request(request) => {
+            let (summary, is_routine) = describe_request(request, api);
+            (summary, None, is_routine)
+        }
+        PeerBody::Response(response) => describe_response(response, api),
+    };
+    let summary = error.map_or(summary, |error| format!("{api} {error}"));
+    MessageSummary {
+        api,
+        version: None,
+        correlation_id: message.correlation_id,
+        is_response,
+        size: estimated_size(message),
+        text: summary.into(),
+        error,
+        is_routine: is_routine && error.is_none(),
+    }
+}
+
+fn describe_request(request: &PeerRequest, api: &str) -> (String, bool) {
+    match request {
+        PeerRequest::ReplicaFetch(fetch) => match fetch.partitions.first() {
+            Some(first) if fetch.partitions.len() == 1 => (format!("Fetch @{}", first.fetch_offset), true),
+            _ => (format!("Fetch {} partitions", fetch.partitions.len()), true),
+        },
+        PeerRequest::QuorumFetch(fetch) => (format!("QuorumFetch @{}", fetch.fetch_offset), true),
+        PeerRequest::BrokerHeartbeat(beat) => (api.to_owned(), !beat.want_shut_down && !beat.want_fence),
+        PeerRequest::Vote(vote) if vote.pre_vote => (format!("pre-vote? epoch {}", vote.epoch), false),
+        PeerRequest::Vote(vote) => (format!("Vote? epoch {}", vote.epoch), false),
+        PeerRequest::BeginQuorumEpoch(begin) => (format!("{} leads, epoch {}", begin.leader, begin.epoch), false),
+        _ => (api.to_owned(), false),
+    }
+}
+
+fn format_record_count(records: i64) -> String {
+    format!("{records} record{}", if records == 1 { "" } else { "s" })
+}
+
+fn describe_response(response: &PeerResponse, api: &str) -> (String, Option<&'static str>, bool) {
+    let named = |error: ErrorCode| Some(error).filter(|error| !error.is_none()).map(ErrorCode::name);
+    match response {
+        PeerResponse::ReplicaFetch(body) => {
+            let batches = body.partitions.iter().flat_map(|partition| &partition.batches);
+            let records: i64 = batches.map(|batch| batch.header.next_offset() - batch.header.base_offset).sum();
+            let failed = body.partitions.iter().find_map(|partition| named(partition.error));
+            let diverges = body.partitions.iter().any(|partition| partition.diverging_epoch.is_some());
+            let text = if diverges { "cut your log".to_owned() } else { format_record_count(records) };
+            (text, named(body.error).or(failed), records == 0 && !diverges)
+        }
+        PeerResponse::QuorumFetch(body) => {
+            let records: i64 =
+                body.batches.iter().map(|batch| batch.header.next_offset() - batch.header.base_offset).sum();
+            (format!("{records} metadata records"), named(body.error), records == 0)
+        }
+        PeerResponse::BrokerHeartbeat(body) => {
+            let text = if body.is_fenced { "still fenced" } else { "unfenced" };
+            (text.to_owned(), named(body.error), !body.should_shut_down && !body.is_fenced)
+        }
+        PeerResponse::Vote(vote) => {
+            let text = if vote.vote_granted { "granted" } else { "refused" };
+            (format!("Vote {text}, epoch {}", vote.epoch), named(vote.error), false)
+        }
+        PeerResponse::AlterPartition(body) => (format!("{api} answer"), named(body.error), false),
+        _ => (format!("{api} answer"), None, false),
+    }
+}

@@ -1,0 +1,356 @@
+//! The state of one broker: the host's actions on it, its latest report, and what follows from both.
+//!
+//! Invariants: only the host knows whether a process runs, and only the metadata knows whether the broker is fenced. A
+//! broker that does not answer has no rate.
+//!
+//! Not here: its replicas (`partitions`).
+
+use super::super::meter::{RateMeter, SampleRing};
+use super::super::partition::Liveness;
+use super::super::partitions::BrokerLoad;
+use crate::view::{BrokerCard, BrokerState, FaultChip, NextWake, OutageSummary, QuorumRole};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumSnapshot};
+use kafkarium_protocol::ids::BrokerId;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+/// The interval between samples of a broker's rates, in milliseconds.
+const HISTORY_EVERY_MS: u64 = 1_000;
+/// How many samples are kept.
+const HISTORY_LENGTH: usize = 128;
+
+/// The approximate size of a metadata record in memory.
+const RECORD_BYTES: usize = 256;
+
+/// The size of a store.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskUsage {
+    /// Bytes on disk, or in memory.
+    pub bytes: u64,
+    /// The maximum size in bytes; `None` without a limit.
+    pub limit: Option<u64>,
+}
+
+/// An outage of a broker, and its effects so far.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in super::super) struct BrokerOutage {
+    pub(in super::super) at_ms: u64,
+    pub(in super::super) state: BrokerState,
+    pub(in super::super) elected: u32,
+    pub(in super::super) last_election_ms: u64,
+    pub(in super::super) back_at_ms: Option<u64>,
+    /// The event that began it.
+    #[serde(rename = "fact")]
+    pub(in super::super) start_event: Option<EventId>,
+    /// A replica was elected since then that may lack acknowledged records.
+    pub(in super::super) was_unclean: bool,
+}
+
+/// The observed state of one broker: the state of its process, its latest snapshot and its rates.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in super::super) struct ObservedBroker {
+    pub(in super::super) id: BrokerId,
+    pub(in super::super) port: u16,
+    /// It is only a controller.
+    #[serde(rename = "only_votes")]
+    pub(in super::super) is_controller_only: bool,
+    /// Its state by the host.
+    pub(in super::super) host_state: BrokerState,
+    /// The displayed state, and since when.
+    pub(in super::super) state: BrokerState,
+    pub(in super::super) since_ms: u64,
+    /// The event that led to this state.
+    #[serde(rename = "fact")]
+    pub(in super::super) state_event: Option<EventId>,
+    was_unfenced: bool,
+    pub(in super::super) fenced_at_ms: Option<u64>,
+    pub(in super::super) fencing: Option<EventId>,
+    /// When the controller will fence it without a further heartbeat, as the controller reported last.
+    pub(in super::super) session_ends_ms: Option<u64>,
+    #[serde(rename = "loss")]
+    pub(in super::super) outage: Option<BrokerOutage>,
+    /// It came back and has not caught up yet.
+    pub(in super::super) is_back: bool,
+    /// Records that it has truncated since it came back.
+    #[serde(rename = "cut")]
+    pub(in super::super) truncated_records: u64,
+    #[serde(with = "super::super::once::option")]
+    pub(in super::super) quorum: Option<Arc<QuorumSnapshot>>,
+    broker_epoch: Option<i64>,
+    next_wake: Option<NextWake>,
+    /// Bytes and records from producers since its start, and bytes to consumers.
+    #[serde(rename = "taken")]
+    pub(in super::super) traffic_totals: (u64, u64, u64),
+    bytes_in: RateMeter,
+    bytes_out: RateMeter,
+    in_history: SampleRing<u64>,
+    out_history: SampleRing<u64>,
+    pub(in super::super) disk: Option<DiskUsage>,
+    log_bytes: u64,
+    pub(in super::super) chips: Vec<FaultChip>,
+    /// The time of its last snapshot, in milliseconds.
+    #[serde(rename = "seen_at_ms")]
+    pub(in super::super) snapshot_at_ms: u64,
+}
+
+impl ObservedBroker {
+    pub(in super::super) fn new(id: BrokerId, port: u16, at_ms: u64) -> ObservedBroker {
+        ObservedBroker {
+            id,
+            port,
+            is_controller_only: false,
+            host_state: BrokerState::Starting,
+            state: BrokerState::Starting,
+            since_ms: at_ms,
+            state_event: None,
+            was_unfenced: false,
+            fenced_at_ms: None,
+            fencing: None,
+            session_ends_ms: None,
+            outage: None,
+            is_back: false,
+            truncated_records: 0,
+            quorum: None,
+            broker_epoch: None,
+            next_wake: None,
+            traffic_totals: (0, 0, 0),
+            bytes_in: RateMeter::default(),
+            bytes_out: RateMeter::default(),
+            in_history: SampleRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
+            out_history: SampleRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
+            disk: None,
+            log_bytes: 0,
+            chips: Vec::new(),
+            snapshot_at_ms: at_ms,
+        }
+    }
+
+    /// The host changed the state of its process, or the process ended by itself.
+    pub(in super::super) fn set_host_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<EventId>) {
+        let is_outage = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
+        let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
+        match &mut self.outage {
+            // The end of a controlled shutdown, or a kill while it is suspended, belongs to the same loss.
+            Some(loss) if is_outage && loss.back_at_ms.is_none() => loss.state = state.clone(),
+            _ if is_outage && !was_down => {
+                let last_election_ms = at_ms;
+                let state = state.clone();
+                let (elected, back_at_ms, was_unclean) = (0, None, false);
+                self.outage = Some(BrokerOutage {
+                    at_ms,
+                    state,
+                    elected,
+                    last_election_ms,
+                    back_at_ms,
+                    start_event,
+                    was_unclean,
+                });
+                self.truncated_records = 0;
+                self.is_back = false;
+            }
+            _ => {}
+        }
+        if state == BrokerState::Starting {
+            (self.broker_epoch, self.was_unfenced, self.quorum) = (None, false, None);
+        }
+        if !matches!(state, BrokerState::Running | BrokerState::Stopping) {
+            self.next_wake = None;
+        }
+        self.host_state = state;
+        self.state_event = start_event.or(self.state_event);
+    }
+
+    /// Takes in its snapshot.
+    pub(in super::super) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+        let at_ms = snapshot.at.as_millis();
+        self.snapshot_at_ms = at_ms;
+        self.broker_epoch = snapshot.broker_epoch;
+        // In an attached cluster it may not be known.
+        if snapshot.quorum.epoch < 0 {
+            self.quorum = None;
+        } else if self.quorum.as_deref() != Some(&snapshot.quorum) {
+            self.quorum = Some(Arc::new(snapshot.quorum.clone()));
+        }
+        self.next_wake =
+            snapshot.next_wake.map(|wake| NextWake { at_ms: wake.at.as_millis(), why: wake.reason.to_owned() });
+        self.traffic_totals = (snapshot.bytes_in, snapshot.records_in, snapshot.bytes_out);
+        self.bytes_in.record(at_ms, snapshot.bytes_in);
+        self.bytes_out.record(at_ms, snapshot.bytes_out);
+    }
+
+    /// Sets the size of all its logs, for hosts that do not report the size of its store.
+    pub(in super::super) fn set_log_bytes(&mut self, bytes: u64) {
+        self.log_bytes = bytes;
+    }
+
+    /// Updates its state from the metadata. True if it changed.
+    pub(in super::super) fn update_state(&mut self, at_ms: u64, image: &MetadataImage) -> bool {
+        let registered = image.brokers.get(&self.id).filter(|known| self.broker_epoch == Some(known.broker_epoch));
+        let state = match (&self.host_state, registered) {
+            (BrokerState::Running, Some(known)) if !known.fenced => {
+                self.was_unfenced = true;
+                BrokerState::Running
+            }
+            (BrokerState::Running, _) if self.was_unfenced => BrokerState::Fenced,
+            (BrokerState::Running, _) => BrokerState::Starting,
+            (state, _) => state.clone(),
+        };
+        let is_fenced = state == BrokerState::Fenced || image.brokers.get(&self.id).is_some_and(|known| known.fenced);
+        if state == BrokerState::Running {
+            // For a broker that is down, the metadata may be older than the event of its fencing.
+            (self.fenced_at_ms, self.fencing) = (None, None);
+        } else if is_fenced && state != BrokerState::Starting && self.fenced_at_ms.is_none() {
+            self.fenced_at_ms = Some(at_ms);
+        }
+        if state == self.state {
+            return false;
+        }
+        if state == BrokerState::Running
+            && let Some(loss) = self.outage.as_mut().filter(|loss| loss.back_at_ms.is_none())
+        {
+            loss.back_at_ms = Some(at_ms);
+            self.is_back = true;
+        }
+        (self.state, self.since_ms) = (state, at_ms);
+        true
+    }
+
+    /// Notes that a partition it led has a new leader elsewhere.
+    pub(in super::super) fn record_leader_change(&mut self, at_ms: u64) {
+        if let Some(loss) = self.outage.as_mut().filter(|loss| loss.back_at_ms.is_none()) {
+            loss.elected += 1;
+            loss.last_election_ms = loss.last_election_ms.max(at_ms);
+        }
+    }
+
+    pub(in super::super) fn liveness(&self) -> Liveness {
+        match &self.state {
+            BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => {
+                Liveness::Up { is_back: self.is_back }
+            }
+            BrokerState::Starting => Liveness::Starting,
+            BrokerState::Suspended => Liveness::Suspended,
+            _ => Liveness::Dead,
+        }
+    }
+
+    /// Its approximate size in memory, without the data that it shares with its earlier state.
+    pub(in super::super) fn unshared_bytes(&self, before: Option<&ObservedBroker>) -> usize {
+        let is_shared = |quorum: &&Arc<QuorumSnapshot>| {
+            before.and_then(|before| before.quorum.as_ref()).is_some_and(|before| Arc::ptr_eq(before, quorum))
+        };
+        let quorum = self.quorum.as_ref().filter(|quorum| !is_shared(quorum)).map_or(0, |quorum| {
+            let lists =
+                quorum.epochs.capacity() * 16 + (quorum.voters.capacity() + quorum.votes_granted.capacity()) * 4;
+            size_of::<QuorumSnapshot>() + lists + quorum.recent_records.capacity() * RECORD_BYTES
+        });
+        let histories = match before {
+            Some(before) => {
+                self.in_history.unshared_bytes(&before.in_history)
+                    + self.out_history.unshared_bytes(&before.out_history)
+            }
+            None => self.in_history.memory_bytes() + self.out_history.memory_bytes(),
+        };
+        size_of::<ObservedBroker>() + histories + quorum + self.chips.len() * 64
+    }
+
+    /// Bytes a second in and out.
+    pub(in super::super) fn rates(&self) -> (u64, u64) {
+        if self.state.is_responsive() { (self.bytes_in.per_second(), self.bytes_out.per_second()) } else { (0, 0) }
+    }
+
+    /// Adds a sample to its histories: records a second if bytes are not known.
+    pub(in super::super) fn sample(&mut self, at_ms: u64, records: Option<u64>) {
+        let (bytes_in, bytes_out) = self.rates();
+        self.in_history.push(at_ms, records.unwrap_or(bytes_in));
+        self.out_history.push(at_ms, bytes_out);
+    }
+
+    /// When the controller will fence it if nothing changes.
+    pub(in super::super) fn fence_at_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
+        let loss = self.outage.as_ref().filter(|loss| loss.back_at_ms.is_none())?;
+        let is_silent = !matches!(loss.state, BrokerState::Stopped | BrokerState::Stopping);
+        let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= loss.at_ms);
+        let is_due = is_silent && has_controller && self.fenced_at_ms.is_none();
+        is_due.then(|| ends_ms.unwrap_or(loss.at_ms + session_timeout_ms))
+    }
+
+    pub(in super::super) fn outage_summary(
+        &self,
+        session_timeout_ms: u64,
+        has_controller: bool,
+    ) -> Option<OutageSummary> {
+        let loss = self.outage.as_ref()?;
+        Some(OutageSummary {
+            broker: self.id,
+            at_ms: loss.at_ms,
+            state: loss.state.clone(),
+            elected: loss.elected,
+            took_ms: loss.last_election_ms - loss.at_ms,
+            fence_at_ms: self.fence_at_ms(session_timeout_ms, has_controller),
+            back_at_ms: loss.back_at_ms,
+            is_clean: !loss.was_unclean,
+        })
+    }
+
+    /// The cause of its state, in a few words.
+    fn state_cause(&self) -> String {
+        match &self.state {
+            BrokerState::Killed => "kill −9".to_owned(),
+            BrokerState::PowerLost => "power loss".to_owned(),
+            BrokerState::Stopped => "you stopped it".to_owned(),
+            BrokerState::Stopping => "hands its leaders over".to_owned(),
+            BrokerState::Suspended => "you suspended it".to_owned(),
+            BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => message.clone(),
+            BrokerState::Fenced => "no heartbeat reached the controller".to_owned(),
+            BrokerState::Starting if self.host_state == BrokerState::Running => "registers".to_owned(),
+            BrokerState::Starting => "reads its log".to_owned(),
+            BrokerState::Running => String::new(),
+        }
+    }
+
+    pub(in super::super) fn to_card(
+        &self,
+        share: BrokerLoad,
+        quorum: QuorumRole,
+        fence_at_ms: Option<u64>,
+        samples: usize,
+    ) -> BrokerCard {
+        let (bytes_in_per_s, bytes_out_per_s) = self.rates();
+        let disk = self.disk.unwrap_or(DiskUsage { bytes: self.log_bytes, limit: None });
+        let permille = |limit: u64| u16::try_from(disk.bytes.saturating_mul(1_000) / limit.max(1)).unwrap_or(u16::MAX);
+        BrokerCard {
+            id: self.id,
+            port: self.port,
+            rack: None,
+            state: self.state.clone(),
+            since_ms: self.since_ms,
+            cause: self.state_cause(),
+            fenced_at_ms: self.fenced_at_ms.or(fence_at_ms),
+            last_heartbeat_ms: None,
+            quorum,
+            leaders: share.leaders,
+            replicas: share.replicas,
+            bytes_in_per_s: Some(bytes_in_per_s),
+            bytes_out_per_s: Some(bytes_out_per_s),
+            records_in_per_s: share.records_per_s,
+            in_history: self.in_history.newest(samples),
+            out_history: self.out_history.newest(samples),
+            disk_bytes: Some(disk.bytes),
+            disk_used_permille: disk.limit.map(permille).map(|permille| permille.min(1_000)),
+            faults: self.chips.clone(),
+            next_wake: self.next_wake.clone(),
+        }
+    }
+    /// Its card without the data that is unknown in an attached cluster.
+    pub(in super::super) fn mask_for_attached(&self, card: BrokerCard) -> BrokerCard {
+        BrokerCard {
+            bytes_in_per_s: None,
+            bytes_out_per_s: None,
+            out_history: Vec::new(),
+            disk_bytes: self.disk.map(|disk| disk.bytes),
+            ..card
+        }
+    }
+}

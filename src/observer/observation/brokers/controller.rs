@@ -1,0 +1,86 @@
+//! The active controller and the voters, as brokers report them.
+//!
+//! Not here: the details of the quorum (`quorum`).
+
+use super::super::{HostNote, Observer};
+use super::broker::ObservedBroker;
+use crate::view::{BrokerState, EventKind, QuorumRole};
+use kafkarium_engine::observe;
+use kafkarium_protocol::ids::BrokerId;
+
+impl Observer {
+    pub(in super::super) fn update_controller(&mut self) {
+        let leads = |broker: &&ObservedBroker| {
+            broker.state.is_responsive()
+                || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
+        };
+        let quorum = |broker: &ObservedBroker| {
+            let quorum = broker.quorum.as_ref()?;
+            (quorum.role == observe::QuorumRole::Leader).then_some((quorum.epoch, broker.id))
+        };
+        let found = self.brokers.values().filter(leads).filter_map(quorum).max().map(|(_, broker)| broker);
+        if found == self.controller {
+            return;
+        }
+        let at_ms = self.moment.at_ms;
+        self.revision += 1;
+        match (self.controller, found) {
+            (Some(before), None) => {
+                self.no_controller_since_ms = Some(at_ms);
+                let cause = self.events.ongoing_fault_of(before).map(|fact| fact.event);
+                self.controller_lost = Some(self.record_host_event(HostNote {
+                    kind: EventKind::ControllerLost,
+                    text: format!("no controller: {before} was it"),
+                    broker: Some(before),
+                    cause,
+                    is_ongoing: true,
+                }));
+            }
+            (_, Some(_)) => {
+                self.on_controller_decision();
+            }
+            (None, None) => {}
+        }
+        self.controller = found;
+    }
+
+    /// The controller has decided something: there is one, even if it is not known which broker it is.
+    pub fn on_controller_decision(&mut self) {
+        self.no_controller_since_ms = None;
+        if let Some(lost) = self.controller_lost.take() {
+            self.events.end(lost, self.moment.at_ms);
+        }
+    }
+
+    /// The active controller that can be reached.
+    pub fn controller(&self) -> Option<BrokerId> {
+        self.controller
+    }
+
+    pub(in super::super) fn quorum_role(&self, broker: &ObservedBroker) -> QuorumRole {
+        if self.controller == Some(broker.id) {
+            return QuorumRole::Controller;
+        }
+        let is_candidate = broker.state.is_responsive()
+            && broker.quorum.as_ref().is_some_and(|quorum| {
+                matches!(quorum.role, observe::QuorumRole::Candidate | observe::QuorumRole::Prospective)
+            });
+        match (is_candidate, self.voters().contains(&broker.id)) {
+            (true, _) => QuorumRole::Candidate,
+            (false, true) => QuorumRole::Voter,
+            (false, false) => QuorumRole::Observer,
+        }
+    }
+
+    /// The voters of the quorum, by the metadata or, before there is any, by the broker with the newest log.
+    pub(in super::super) fn voters(&self) -> Vec<BrokerId> {
+        if !self.image.voters.is_empty() {
+            return self.image.voters.keys().copied().collect();
+        }
+        let known = self.brokers.values().filter_map(|broker| broker.quorum.as_ref());
+        known
+            .max_by_key(|quorum| (quorum.epoch, quorum.log_end))
+            .map(|quorum| quorum.voters.clone())
+            .unwrap_or_default()
+    }
+}

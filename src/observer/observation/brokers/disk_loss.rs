@@ -1,0 +1,89 @@
+//! The data that disks have lost, as brokers report it, for the headline and its explanation.
+//!
+//! Invariant: a loss that other replicas have repaired is forgotten. A permanent loss is shown as long as it is recent.
+
+use super::super::Observer;
+use crate::view::{DiskLoss, EventKind, Explanation, ExplanationStep};
+use kafkarium_engine::observe::EventId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// How long a permanent loss is shown, in milliseconds.
+const SHOWN_FOR_MS: u64 = 120_000;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct DiskLossEntry {
+    at_ms: u64,
+    event: EventId,
+    from: i64,
+    until: Option<i64>,
+    is_certain: bool,
+    #[serde(rename = "is_for_good")]
+    is_permanent: bool,
+}
+
+/// The losses by broker and partition.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct DiskLosses(BTreeMap<(BrokerId, PartitionId), DiskLossEntry>);
+
+impl Observer {
+    /// A broker's disk has lost records, permanently if no other replica has them.
+    pub(in super::super) fn record_disk_loss(
+        &mut self,
+        event: EventId,
+        of: PartitionId,
+        from: i64,
+        until: Option<i64>,
+        certain: bool,
+        permanent: bool,
+    ) {
+        let known = DiskLossEntry {
+            at_ms: self.moment.at_ms,
+            event,
+            from,
+            until,
+            is_certain: certain,
+            is_permanent: permanent,
+        };
+        self.disk_losses.0.insert((event.broker, of), known);
+    }
+
+    /// The broker has fetched them again.
+    pub(in super::super) fn clear_disk_loss(&mut self, broker: BrokerId, of: PartitionId) {
+        self.disk_losses.0.remove(&(broker, of));
+    }
+
+    /// The worst recent loss: permanent losses come first, and certain ones before possible ones.
+    fn worst_disk_loss(&self) -> Option<(&(BrokerId, PartitionId), &DiskLossEntry)> {
+        let is_recent = |known: &DiskLossEntry| self.moment.at_ms.saturating_sub(known.at_ms) < SHOWN_FOR_MS;
+        let recent =
+            self.disk_losses.0.iter().filter(|(_, known)| is_recent(known) && (known.is_certain || known.is_permanent));
+        recent.max_by_key(|(_, known)| (known.is_permanent, known.is_certain, known.at_ms))
+    }
+
+    pub(in super::super) fn disk_loss(&self) -> Option<DiskLoss> {
+        let ((broker, of), known) = self.worst_disk_loss()?;
+        let name = self.partitions.get(*of)?.name.clone();
+        let DiskLossEntry { from, until, is_certain, is_permanent, .. } = *known;
+        Some(DiskLoss { broker: *broker, name, from, until, is_certain, is_permanent })
+    }
+
+    /// The causes of the disk loss in the headline.
+    pub(in super::super) fn explain_disk_loss(&self) -> Option<Explanation> {
+        let ((broker, of), known) = self.worst_disk_loss()?;
+        let name = &self.partitions.get(*of)?.name;
+        let text = if known.is_permanent {
+            format!("No other replica of {name} is complete: {broker} leads with what it has.")
+        } else {
+            format!("{broker} fetches them again from the leader of {name}, and joins the ISR when it has all.")
+        };
+        let kind = if known.is_permanent { EventKind::RecordsLost } else { EventKind::DiskFault };
+        let next = ExplanationStep { at_ms: self.moment.at_ms, kind, text, expected: !known.is_permanent };
+        Some(self.build_explanation(
+            format!("Why does {broker} lack records of {name}?"),
+            Some(known.event),
+            Some(next),
+        ))
+    }
+}

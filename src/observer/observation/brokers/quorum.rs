@@ -1,0 +1,540 @@
+//! The state of the metadata quorum, from the reports of its members and the cut links.
+//!
+//! Invariants: the cost depends only on the number of brokers; records and epochs are ring buffers. A broker that is
+//! down keeps its last report. Whether two brokers can reach each other follows from the host's faults, never from a
+//! guess.
+//!
+//! Not here: the texts for metadata records (`record_words`), and the explanation (`why_quorum`).
+
+use super::super::Observer;
+use super::super::metadata_text::{TopicNames, describe_record};
+use super::broker::ObservedBroker;
+use crate::view::{
+    Ballot, BrokerState, ElectionStatus, FaultKind, LeaderTerm, MetadataLine, NextWake, QuorumMessage, QuorumReach,
+    QuorumReplica, QuorumState, QuorumView, VoteRecord, VoteState,
+};
+use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumRole, QuorumSnapshot};
+use kafkarium_engine::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
+use kafkarium_protocol::ids::BrokerId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::super::explain::group_digits;
+
+/// How many metadata records are kept as text.
+const RECORDS_MAX: usize = 64;
+/// How many terms are kept.
+const TERMS_MAX: usize = 64;
+/// The maximum number of votes in a view.
+const VOTES_MAX: usize = 32;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct MetadataEntry {
+    epoch: i32,
+    at_ms: u64,
+    /// Shared, because each new record copies the list.
+    text: Arc<str>,
+    /// The record is applied, so that the names of its topics are known.
+    is_final: bool,
+}
+
+/// The metadata records, terms and voters that are retained beyond the last snapshots.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct QuorumHistory {
+    #[serde(with = "super::super::once")]
+    records: Arc<BTreeMap<i64, MetadataEntry>>,
+    #[serde(with = "super::super::once")]
+    terms: Arc<Vec<LeaderTerm>>,
+    /// The event of the last election.
+    pub(in super::super) elected: Option<EventId>,
+    /// The last reported voters.
+    voters: Vec<BrokerId>,
+}
+
+impl QuorumHistory {
+    /// Its approximate size in memory, without the data that it shares with another.
+    pub(in super::super) fn unshared_bytes(&self, other: &QuorumHistory) -> usize {
+        let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
+        let terms =
+            if Arc::ptr_eq(&self.terms, &other.terms) { 0 } else { self.terms.capacity() * size_of::<LeaderTerm>() };
+        records + terms
+    }
+
+    /// Stores the voters. Returns whether they have changed.
+    pub(in super::super) fn update_voters(&mut self, voters: &[BrokerId]) -> bool {
+        let are_others = self.voters != voters;
+        self.voters = voters.to_vec();
+        are_others
+    }
+
+    /// Takes in the metadata records that a broker reports.
+    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumSnapshot, applied: i64, names: TopicNames<'_>) {
+        let is_known = |one: &RecentRecord| {
+            let known = self.records.get(&one.offset);
+            known.is_some_and(|known| known.epoch >= one.epoch && (known.is_final || one.offset >= applied))
+        };
+        let is_old = |one: &RecentRecord| {
+            self.records.len() >= RECORDS_MAX && self.records.keys().next().is_some_and(|first| one.offset < *first)
+        };
+        if quorum.recent_records.iter().all(|one| is_known(one) || is_old(one)) {
+            return;
+        }
+        let records = Arc::make_mut(&mut self.records);
+        for one in &quorum.recent_records {
+            let is_final = one.offset < applied;
+            match records.get_mut(&one.offset) {
+                Some(known) if known.epoch > one.epoch => {}
+                Some(known) if known.epoch == one.epoch => {
+                    if is_final && !known.is_final {
+                        (known.text, known.is_final) = (describe_record(&one.record, names).into(), true);
+                    }
+                }
+                _ => {
+                    let line = MetadataEntry {
+                        epoch: one.epoch,
+                        at_ms,
+                        text: describe_record(&one.record, names).into(),
+                        is_final,
+                    };
+                    records.insert(one.offset, line);
+                }
+            }
+        }
+        while records.len() > RECORDS_MAX {
+            records.pop_first();
+        }
+    }
+
+    fn start_term(&mut self, leader: BrokerId, epoch: i32, at_ms: u64) {
+        let index = self.terms.partition_point(|term| term.epoch < epoch);
+        if self.terms.get(index).is_some_and(|term| term.epoch == epoch) {
+            return;
+        }
+        let terms = Arc::make_mut(&mut self.terms);
+        for term in &mut terms[..index] {
+            term.until_ms = Some(term.until_ms.unwrap_or(at_ms).min(at_ms));
+        }
+        let until_ms = terms.get(index).map(|next| next.from_ms);
+        terms.insert(index, LeaderTerm { epoch, leader, from_ms: at_ms, until_ms });
+        if terms.len() > TERMS_MAX {
+            terms.remove(0);
+        }
+    }
+
+    /// A broker no longer leads.
+    pub(in super::super) fn end_term(&mut self, leader: BrokerId, at_ms: u64) {
+        let last = self.terms.iter().rposition(|term| term.leader == leader);
+        if let Some(last) = last.filter(|last| self.terms[*last].until_ms.is_none()) {
+            Arc::make_mut(&mut self.terms)[last].until_ms = Some(at_ms);
+        }
+    }
+
+    /// Handles the event that a broker has a new role.
+    pub(in super::super) fn on_role_change(
+        &mut self,
+        event: EventId,
+        at_ms: u64,
+        from: QuorumRole,
+        to: QuorumRole,
+        epoch: i32,
+    ) {
+        if to == QuorumRole::Leader {
+            self.elected = Some(event);
+            self.start_term(event.broker, epoch, at_ms);
+        } else if from == QuorumRole::Leader {
+            self.end_term(event.broker, at_ms);
+        }
+    }
+
+    pub(in super::super) fn led_since_ms(&self, leader: BrokerId) -> Option<u64> {
+        self.terms.last().filter(|term| term.leader == leader).map(|term| term.from_ms)
+    }
+}
+
+/// Whether a broker's process takes part in the quorum.
+fn is_participating(broker: &ObservedBroker) -> bool {
+    broker.state.is_responsive() || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
+}
+
+fn to_standing(role: QuorumRole) -> QuorumState {
+    match role {
+        QuorumRole::Unattached => QuorumState::Unattached,
+        QuorumRole::Prospective => QuorumState::Prospective,
+        QuorumRole::Candidate => QuorumState::Candidate,
+        QuorumRole::Follower => QuorumState::Follower,
+        QuorumRole::Observer => QuorumState::Observer,
+        QuorumRole::Leader => QuorumState::Leader,
+        QuorumRole::Resigned => QuorumState::Resigned,
+    }
+}
+
+/// The epoch of an election: a pre-vote is about the next one.
+fn election_epoch(epoch: i32, is_pre_vote: bool) -> i32 {
+    epoch + i32::from(is_pre_vote)
+}
+
+fn describe_vote_rejection(rejection: VoteRejection, candidate: BrokerId, voter: BrokerId) -> String {
+    match rejection {
+        VoteRejection::OtherDirectory => "its disk is another one now".to_owned(),
+        VoteRejection::NotAVoter => format!("{candidate} is no voter"),
+        VoteRejection::Recovering => "its disk has lost something".to_owned(),
+        VoteRejection::StaleEpoch { epoch } => format!("it is in epoch {epoch} already"),
+        VoteRejection::LogBehind { theirs, ours } if theirs.0 == ours.0 => {
+            format!("its log is longer: {} against {}", group_digits(ours.1), group_digits(theirs.1))
+        }
+        VoteRejection::LogBehind { theirs, ours } => {
+            format!("its log is newer: epoch {} against {}", ours.0, theirs.0)
+        }
+        VoteRejection::VotedFor(other) if other == voter => "it chose itself".to_owned(),
+        VoteRejection::VotedFor(other) => format!("it chose {other}"),
+        VoteRejection::HasLeader(leader) if leader == voter => "it leads itself".to_owned(),
+        VoteRejection::HasLeader(leader) => format!("it hears leader {leader}"),
+    }
+}
+
+/// The offset where a log diverges from the leader's.
+fn divergence_offset(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64> {
+    let from = log.log_start.max(leader.log_start);
+    let until = log.log_end.min(leader.log_end);
+    let firsts = log.epochs.iter().chain(&leader.epochs).map(|(_, first)| *first);
+    let mut bounds: Vec<i64> = firsts.chain([from]).filter(|at| (from..until).contains(at)).collect();
+    bounds.sort();
+    let differs = |at: &i64| match (log.epoch_at(*at), leader.epoch_at(*at)) {
+        (Some(ours), Some(theirs)) => ours != theirs,
+        // Older than the reported epochs of either log.
+        _ => false,
+    };
+    bounds.into_iter().find(differs).or((log.log_end > leader.log_end).then_some(leader.log_end.max(log.log_start)))
+}
+
+impl Observer {
+    /// Takes in what a broker reports of the quorum. Called before its metadata is adopted.
+    pub(in super::super) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+        let (quorum, at_ms) = (&snapshot.quorum, snapshot.at.as_millis());
+        let names = TopicNames { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
+        self.quorum.apply_records(at_ms, quorum, snapshot.image.end_offset, names);
+        for (id, ends_at) in &snapshot.sessions {
+            if let Some(broker) = self.brokers.get_mut(id) {
+                broker.session_ends_ms = Some(ends_at.as_millis());
+            }
+        }
+        if quorum.role == QuorumRole::Leader {
+            self.quorum.start_term(snapshot.broker, quorum.epoch, at_ms);
+        } else {
+            self.quorum.end_term(snapshot.broker, at_ms);
+        }
+    }
+
+    fn is_cut(&self, one: BrokerId, other: BrokerId) -> bool {
+        let cut = self.faults.iter().filter(|fault| fault.active.kind == FaultKind::Cut);
+        cut.into_iter().any(|fault| fault.active.links.iter().any(|link| [(one, other), (other, one)].contains(link)))
+    }
+
+    /// How many voters a broker can reach, itself included if it votes.
+    fn reachable_voters(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
+        let is_reachable = |other: &&BrokerId| {
+            **other == one || (self.brokers.get(other).is_some_and(is_participating) && !self.is_cut(one, **other))
+        };
+        voters.iter().filter(is_reachable).count()
+    }
+
+    fn quorum_reach(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReach {
+        // An observer needs the leader alone: it does not vote.
+        let leader = self.controller.filter(|_| !voters.contains(&broker.id));
+        let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
+        match &broker.state {
+            BrokerState::Suspended => QuorumReach::Suspended,
+            _ if !is_participating(broker) => QuorumReach::Down,
+            _ if self.reachable_voters(broker.id, needed) > needed.len() / 2 => QuorumReach::Majority,
+            _ => QuorumReach::Minority,
+        }
+    }
+
+    fn quorum_replica(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReplica {
+        let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_cut(broker.id, **voter));
+        let replica = QuorumReplica {
+            cut_from: cut_from.copied().collect(),
+            ..QuorumReplica::unreported(broker.id, voters.contains(&broker.id), self.quorum_reach(broker, voters))
+        };
+        let Some(known) = &broker.quorum else { return replica };
+        let leader = self.controller.and_then(|leader| self.quorum_snapshot(leader));
+        let fetched = leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
+        let timer = known.timer.filter(|_| is_participating(broker));
+        QuorumReplica {
+            state: to_standing(known.role),
+            epoch: known.epoch,
+            leader: known.leader,
+            voted_for: known.voted_for,
+            log_start: known.log_start,
+            log_end: known.log_end,
+            high_watermark: known.high_watermark,
+            epochs: known.epochs.clone(),
+            snapshot_end: known.snapshot_end,
+            failed_elections: known.failed_elections,
+            timer: timer.map(|timer| NextWake { at_ms: timer.at.as_millis(), why: timer.reason.to_owned() }),
+            fetched_ms: fetched.map(|(_, _, at)| at.as_millis()),
+            ..replica
+        }
+    }
+
+    /// The quorum for the console.
+    pub(in super::super) fn quorum_view(&self) -> QuorumView {
+        let voters = self.voters();
+        let mut replicas: Vec<QuorumReplica> =
+            self.brokers.values().map(|broker| self.quorum_replica(broker, &voters)).collect();
+        replicas.sort_by_key(|replica| (!replica.is_voter, replica.broker));
+        if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller).cloned() {
+            for replica in replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown) {
+                replica.cut_at = divergence_offset(replica, &leader).filter(|_| replica.broker != leader.broker);
+                let shared = replica.cut_at.unwrap_or(replica.log_end);
+                replica.behind = u64::try_from(leader.log_end - shared).ok();
+            }
+        }
+        let committed = replicas.iter().map(|replica| replica.high_watermark).max().unwrap_or(0);
+        QuorumView {
+            epoch: self.quorum_epoch(&voters),
+            needed: voters.len() / 2 + 1,
+            committed,
+            ballots: self.ballots(&voters),
+            votes: self.vote_notes(),
+            messages: self.quorum_messages(),
+            terms: self.quorum.terms.to_vec(),
+            records: self.metadata_lines(&replicas, committed),
+            replicas,
+        }
+    }
+
+    fn quorum_snapshot(&self, broker: BrokerId) -> Option<&QuorumSnapshot> {
+        self.brokers.get(&broker)?.quorum.as_deref()
+    }
+
+    fn quorum_epoch(&self, voters: &[BrokerId]) -> i32 {
+        voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).map(|known| known.epoch).max().unwrap_or(0)
+    }
+
+    fn metadata_lines(&self, replicas: &[QuorumReplica], committed: i64) -> Vec<MetadataLine> {
+        // Uncommitted records of a former leader that are in no log any more are left out.
+        let is_held = |(offset, line): &(&i64, &MetadataEntry)| {
+            replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch))
+        };
+        let to_view = |(offset, line): (&i64, &MetadataEntry)| MetadataLine {
+            offset: *offset,
+            epoch: line.epoch,
+            at_ms: line.at_ms,
+            text: line.text.to_string(),
+            is_committed: *offset < committed,
+        };
+        self.quorum.records.iter().rev().filter(|line| *line.0 < committed || is_held(line)).map(to_view).collect()
+    }
+
+    /// The present candidates, by epoch and votes.
+    fn candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumSnapshot)> {
+        let known = voters.iter().filter_map(|voter| self.brokers.get(voter)).filter(|broker| is_participating(broker));
+        let mut candidates: Vec<(&ObservedBroker, &QuorumSnapshot)> = known
+            .filter_map(|broker| Some((broker, broker.quorum.as_deref()?)))
+            .filter(|(_, known)| matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective))
+            .collect();
+        candidates
+            .sort_by_key(|(broker, known)| std::cmp::Reverse((known.epoch, known.votes_granted.len(), broker.id)));
+        candidates
+    }
+
+    pub(in super::super) fn ballots(&self, voters: &[BrokerId]) -> Vec<Ballot> {
+        let candidates = self.candidates(voters);
+        if !candidates.is_empty() {
+            return candidates.into_iter().map(|(broker, known)| self.open_ballot(broker.id, known, voters)).collect();
+        }
+        let epoch = self.quorum_epoch(voters);
+        let votes = self.count_votes(voters, epoch);
+        let ballot = |candidate: BrokerId| Ballot {
+            candidate,
+            epoch,
+            is_pre_vote: false,
+            is_won: self.quorum.terms.iter().any(|term| (term.epoch, term.leader) == (epoch, candidate)),
+            votes: voters.iter().map(|voter| (*voter, self.past_vote(*voter, candidate, epoch))).collect(),
+        };
+        votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
+    }
+
+    fn open_ballot(&self, candidate: BrokerId, known: &QuorumSnapshot, voters: &[BrokerId]) -> Ballot {
+        let is_pre_vote = known.role == QuorumRole::Prospective;
+        let vote = |voter: BrokerId| {
+            let is_requested = known.requests.iter().any(|(to, request)| {
+                *to == voter && matches!(request, PendingQuorumRequest::Vote { epoch, .. } if *epoch == known.epoch)
+            });
+            if known.votes_granted.contains(&voter) {
+                VoteState::Granted
+            } else if known.votes_refused.contains(&voter) {
+                VoteState::Refused(self.rejection_reason(candidate, voter, known.epoch, is_pre_vote))
+            } else if let Some(why) = self.unreachable_reason(candidate, voter) {
+                VoteState::Silent(why)
+            } else if is_requested {
+                VoteState::Requested
+            } else {
+                VoteState::Unknown
+            }
+        };
+        Ballot {
+            candidate,
+            epoch: election_epoch(known.epoch, is_pre_vote),
+            is_pre_vote,
+            is_won: false,
+            votes: voters.iter().map(|voter| (*voter, vote(*voter))).collect(),
+        }
+    }
+
+    /// Why no response will arrive.
+    fn unreachable_reason(&self, from: BrokerId, to: BrokerId) -> Option<&'static str> {
+        let broker = self.brokers.get(&to)?;
+        match &broker.state {
+            BrokerState::Suspended => Some("suspended"),
+            _ if !is_participating(broker) => Some("down"),
+            _ if from != to && self.is_cut(from, to) => Some("link is cut"),
+            _ => None,
+        }
+    }
+
+    /// Why a voter refused, as it reports itself.
+    fn rejection_reason(&self, candidate: BrokerId, voter: BrokerId, epoch: i32, is_pre_vote: bool) -> String {
+        let is_it = |response: &&VoteDecision| {
+            (response.candidate, response.epoch, response.is_pre_vote) == (candidate, epoch, is_pre_vote)
+        };
+        let response = self.quorum_snapshot(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_it));
+        let rejection = response.and_then(|response| response.rejection);
+        rejection.map_or_else(|| "refused".to_owned(), |rejection| describe_vote_rejection(rejection, candidate, voter))
+    }
+
+    /// The votes of an epoch, most first.
+    fn count_votes(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
+        let mut votes: BTreeMap<BrokerId, usize> = BTreeMap::new();
+        for known in voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).filter(|known| known.epoch == epoch)
+        {
+            if let Some(candidate) = known.voted_for {
+                *votes.entry(candidate).or_default() += 1;
+            }
+        }
+        let mut votes: Vec<_> = votes.into_iter().collect();
+        votes.sort_by_key(|(candidate, votes)| (std::cmp::Reverse(*votes), *candidate));
+        votes
+    }
+
+    fn past_vote(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoteState {
+        let known = self.quorum_snapshot(voter).filter(|known| known.epoch == epoch);
+        match known.map(|known| known.voted_for) {
+            Some(Some(other)) if other == candidate => VoteState::Granted,
+            Some(Some(other)) if other == voter => VoteState::Refused("it chose itself".to_owned()),
+            Some(Some(other)) => VoteState::Refused(format!("it chose {other}")),
+            // It follows without a vote.
+            Some(None) => VoteState::Unknown,
+            None => self.unreachable_reason(candidate, voter).map_or(VoteState::Unknown, VoteState::Silent),
+        }
+    }
+
+    fn vote_notes(&self) -> Vec<VoteRecord> {
+        let to_view = |voter: BrokerId, response: &VoteDecision| VoteRecord {
+            at_ms: response.at.as_millis(),
+            epoch: election_epoch(response.epoch, response.is_pre_vote),
+            candidate: response.candidate,
+            voter,
+            is_pre_vote: response.is_pre_vote,
+            rejection: response
+                .rejection
+                .map(|rejection| describe_vote_rejection(rejection, response.candidate, voter)),
+        };
+        let known = self.brokers.values().filter_map(|broker| Some((broker.id, broker.quorum.as_ref()?)));
+        let mut notes: Vec<VoteRecord> = known
+            .flat_map(|(voter, known)| known.vote_decisions.iter().map(move |response| to_view(voter, response)))
+            .collect();
+        notes.sort_by_key(|note| (std::cmp::Reverse(note.at_ms), note.voter));
+        notes.truncate(VOTES_MAX);
+        notes
+    }
+
+    fn quorum_messages(&self) -> Vec<QuorumMessage> {
+        let mut messages = Vec::new();
+        for broker in self.brokers.values().filter(|broker| is_participating(broker)) {
+            let Some(known) = &broker.quorum else { continue };
+            for (to, request) in &known.requests {
+                let (name, detail) = match request {
+                    PendingQuorumRequest::Vote { epoch, is_pre_vote } => {
+                        let name = if *is_pre_vote { "PreVote" } else { "Vote" };
+                        let epoch = election_epoch(*epoch, *is_pre_vote);
+                        (name, format!("epoch {epoch}, log end {}", group_digits(known.log_end)))
+                    }
+                    PendingQuorumRequest::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
+                    PendingQuorumRequest::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
+                    PendingQuorumRequest::Fetch { offset } => ("Fetch", format!("from {}", group_digits(*offset))),
+                    PendingQuorumRequest::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
+                };
+                let lost = self.unreachable_reason(broker.id, *to);
+                messages.push((request, QuorumMessage { from: broker.id, to: *to, name, detail, lost }));
+            }
+        }
+        messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
+        let mut messages: Vec<QuorumMessage> = messages.into_iter().map(|(_, message)| message).collect();
+        // A request can be sent again before the first one has timed out.
+        messages.dedup();
+        messages
+    }
+
+    /// Why the quorum cannot decide now; `None` while it can.
+    pub(in super::super) fn election_status(&self) -> Option<ElectionStatus> {
+        if self.is_attached {
+            // An attached cluster does not report votes, nor which brokers reach each other.
+            return None;
+        }
+        let voters = self.voters();
+        let needed = voters.len() / 2 + 1;
+        let controller = self.controller.and_then(|leader| self.brokers.get(&leader));
+        let cut_off = controller.filter(|broker| self.reachable_voters(broker.id, &voters) < needed);
+        if voters.is_empty() || (controller.is_some() && cut_off.is_none()) {
+            return None;
+        }
+        let up: Vec<&ObservedBroker> = voters
+            .iter()
+            .filter_map(|voter| self.brokers.get(voter))
+            .filter(|broker| is_participating(broker))
+            .collect();
+        let reachable = up.iter().map(|broker| self.reachable_voters(broker.id, &voters)).max().unwrap_or(0);
+        let candidates = self.candidates(&voters);
+        let epoch = self.quorum_epoch(&voters);
+        let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
+        let others = up.iter().filter(|broker| cut_off.is_none_or(|leader| leader.id != broker.id));
+        let next = others.filter_map(|broker| Some((timer(broker)?, broker.id))).min();
+        Some(ElectionStatus {
+            epoch: candidates.first().map_or(epoch, |(_, known)| {
+                election_epoch(known.epoch, known.role == QuorumRole::Prospective).max(epoch)
+            }),
+            voters: voters.len(),
+            needed,
+            up: up.len(),
+            reachable,
+            cut_off: cut_off.map(|leader| (leader.id, timer(leader))),
+            candidates: candidates
+                .iter()
+                .map(|(broker, known)| (broker.id, known.votes_granted.len(), known.role == QuorumRole::Prospective))
+                .collect(),
+            split: self.split_vote(&voters, epoch, needed, &up),
+            next: next.map(|(at_ms, broker)| (broker, at_ms)),
+        })
+    }
+
+    /// The votes of an epoch, if no candidate can win any more.
+    fn split_vote(
+        &self,
+        voters: &[BrokerId],
+        epoch: i32,
+        needed: usize,
+        up: &[&ObservedBroker],
+    ) -> Option<Vec<(BrokerId, usize)>> {
+        let tally = self.count_votes(voters, epoch);
+        let has_voted = |broker: &&&ObservedBroker| {
+            broker.quorum.as_ref().is_some_and(|known| known.epoch == epoch && known.voted_for.is_some())
+        };
+        let undecided = up.len() - up.iter().filter(has_voted).count();
+        let most = tally.first().map_or(0, |(_, votes)| *votes);
+        let has_leader = self.quorum.terms.iter().any(|term| term.epoch == epoch);
+        (tally.len() > 1 && most + undecided < needed && !has_leader).then_some(tally)
+    }
+}

@@ -1,0 +1,298 @@
+//! Which clients write and read which topics, from the brokers' counts per connection
+//! ([`client_counters`](crate::client_counters)).
+//!
+//! Invariants: the connections of a client to all brokers count as one, so a client stays known when a broker dies. A
+//! client that was silent for [`CLIENT_EXPIRY_MS`] is forgotten. Rates fall to zero by themselves.
+//!
+//! Not here: how clients become applications (`pipelines`).
+
+use super::super::ClockReading;
+use super::super::meter::{RateMeter, SampleRing};
+use crate::client_counters::{ClientIdentity, ConnectionReport, TrafficDirection, TransferCounts};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
+use kafkarium_protocol::telemetry::ClientMetrics;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// How long a client is kept after its last report, in milliseconds.
+pub const CLIENT_EXPIRY_MS: u64 = 60_000;
+/// The maximum number of clients. Beyond it, those that were silent longest are dropped.
+const CLIENTS_MAX: usize = 4_000;
+/// After a longer gap between reports, rates are measured from the start, in milliseconds.
+const GAP_MS: u64 = 1_500;
+/// The interval between rate samples, and their number: a minute in total.
+const SAMPLE_MS: u64 = 1_000;
+const SAMPLES: usize = 60;
+
+/// A process on the brokers' machine.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct LocalProcess {
+    pub pid: u32,
+    /// The program, or the script that an interpreter runs.
+    pub name: Arc<str>,
+}
+
+/// Identifies a client.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub struct ClientKey {
+    pub client_id: Arc<str>,
+    /// Its address, as coordinators write it: `/127.0.0.1`.
+    pub host: Arc<str>,
+    /// Its process, if it is on this machine and was found.
+    pub process: Option<LocalProcess>,
+    /// Its transactional id; empty if it has none.
+    pub transactional_id: Arc<str>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ObservedClient {
+    /// Its software, if it reports it.
+    pub software: Arc<str>,
+    /// Groups that it is a member of, or commits offsets for.
+    pub groups: BTreeSet<Arc<str>>,
+    /// The time of its last report.
+    pub seen_ms: u64,
+    /// The topics that it writes and reads.
+    pub streams: BTreeMap<(TopicId, TrafficDirection), TopicTraffic>,
+    /// The time of the longest pause between a response with records and the next fetch, and its length.
+    pause: Option<(u64, u64)>,
+    /// The time of the longest throttling because of a quota, and its length.
+    #[serde(default)]
+    throttle: Option<(u64, u64)>,
+    /// The metrics that it reports.
+    #[serde(default)]
+    measured: Option<ClientMetrics>,
+    /// The partitions that it reads from a follower, each with the epoch of the leader that chose the follower.
+    #[serde(default)]
+    followers: BTreeMap<PartitionId, (i32, BrokerId)>,
+}
+
+/// The traffic between a client and a topic.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct TopicTraffic {
+    records: u64,
+    bytes: u64,
+    records_rate: RateMeter,
+    bytes_rate: RateMeter,
+    history: SampleRing<u64>,
+    /// The last two times at which records passed, each with the timestamp of one of them in milliseconds since 1970 UTC; the newest last.
+    marks: [Option<(u64, i64)>; 2],
+}
+
+impl Default for TopicTraffic {
+    fn default() -> TopicTraffic {
+        TopicTraffic {
+            records: 0,
+            bytes: 0,
+            records_rate: RateMeter::default(),
+            bytes_rate: RateMeter::default(),
+            history: SampleRing::new(SAMPLE_MS, SAMPLES),
+            marks: [None; 2],
+        }
+    }
+}
+
+impl TopicTraffic {
+    /// Records a second.
+    pub fn records_per_s(&self) -> u64 {
+        self.records_rate.per_second()
+    }
+
+    /// Bytes a second.
+    pub fn bytes_per_s(&self) -> u64 {
+        self.bytes_rate.per_second()
+    }
+
+    /// Records that have passed since the first report.
+    pub fn records(&self) -> u64 {
+        self.records
+    }
+
+    /// Records a second over the last minute, the newest last.
+    pub fn history(&self, samples: usize) -> Vec<u64> {
+        let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
+        self.history.columns(SAMPLE_MS * SAMPLES as u64, samples.max(1), mean)
+    }
+
+    /// When the last records passed.
+    pub fn last_transfer_ms(&self) -> Option<u64> {
+        self.marks[1].map(|(at_ms, _)| at_ms)
+    }
+
+    /// The last transfer before a moment: its time, and the timestamp of one of its records.
+    pub fn transfer_before(&self, at_ms: u64) -> Option<(u64, i64)> {
+        self.marks.into_iter().flatten().rev().find(|(last_transfer_ms, _)| *last_transfer_ms <= at_ms)
+    }
+
+    fn add(&mut self, flow: &TransferCounts) {
+        self.records += flow.records;
+        self.bytes += flow.bytes;
+        if let Some(at) = flow.at {
+            self.marks = [self.marks[1], Some((at.as_millis(), flow.stamped_ms))];
+        }
+    }
+
+    fn is_idle(&self) -> bool {
+        self.records_rate.is_unchanged(self.records)
+            && self.bytes_rate.is_unchanged(self.bytes)
+            && self.history.is_all(0)
+    }
+
+    fn sample(&mut self, at_ms: u64) {
+        self.records_rate.record(at_ms, self.records);
+        self.bytes_rate.record(at_ms, self.bytes);
+        self.history.push(at_ms, self.records_rate.per_second());
+    }
+}
+
+impl ObservedClient {
+    /// The longest recent time between a response with records and the next fetch, in milliseconds.
+    pub fn pause_ms(&self) -> u64 {
+        self.pause.map_or(0, |(_, pause_ms)| pause_ms)
+    }
+
+    /// The longest recent throttle time because of a quota, in milliseconds.
+    pub fn throttle_ms(&self) -> u64 {
+        self.throttle.map_or(0, |(_, throttle_ms)| throttle_ms)
+    }
+
+    /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch has reported.
+    pub fn read_replica(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
+        self.followers.get(&partition).filter(|(epoch, _)| *epoch == leader_epoch).map(|(_, broker)| *broker)
+    }
+
+    fn apply_counts(&mut self, counts: &ConnectionReport, at_ms: u64) {
+        let ClientIdentity { software, group, .. } = &*counts.identity;
+        self.seen_ms = at_ms;
+        if !software.is_empty() {
+            self.software = Arc::clone(software);
+        }
+        if !group.is_empty() && !self.groups.contains(group) {
+            self.groups.insert(Arc::clone(group));
+        }
+        for (key, flow) in &counts.flows {
+            let stream = self.streams.entry(*key).or_insert_with(|| {
+                // The records of the first report passed before it.
+                let mut new = TopicTraffic::default();
+                new.sample(at_ms);
+                new
+            });
+            stream.add(flow);
+        }
+        keep_longest(&mut self.pause, at_ms, counts.pause_ms);
+        keep_longest(&mut self.throttle, at_ms, counts.throttle_ms);
+        self.measured = counts.measured.map(|newest| newest.with_previous_means(self.measured)).or(self.measured);
+        for key in &counts.read_replicas {
+            match key.follower {
+                Some(follower) => drop(self.followers.insert(key.partition, (key.leader_epoch, follower))),
+                None => drop(self.followers.remove(&key.partition)),
+            }
+        }
+    }
+}
+
+/// How long the longest pause of a client is kept, in milliseconds.
+const PAUSE_RETENTION_MS: u64 = 15_000;
+
+fn keep_longest(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
+    if known.is_none_or(|(since_ms, longest_ms)| since_ms + PAUSE_RETENTION_MS < at_ms || new_ms >= longest_ms) {
+        *known = Some((at_ms, new_ms));
+    }
+}
+
+/// The clients that write and read each topic, with their rates.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ClientTraffic {
+    #[serde(with = "super::super::once::values")]
+    clients: BTreeMap<ClientKey, Arc<ObservedClient>>,
+    /// Since when clients are counted without a gap, and until when.
+    counted: Option<(u64, u64)>,
+}
+
+impl ClientTraffic {
+    /// Takes in the brokers' counts since the last call. `process_of` finds the process of a connection.
+    pub fn apply_counts(
+        &mut self,
+        connections: &[ConnectionReport],
+        process_of: impl Fn(ConnectionId) -> Option<LocalProcess>,
+        moment: &ClockReading,
+    ) {
+        let at_ms = moment.at_ms;
+        let is_gap = self.counted.is_none_or(|(_, until_ms)| until_ms + GAP_MS < at_ms || until_ms > at_ms);
+        let since_ms = if is_gap { at_ms } else { self.counted.map_or(at_ms, |(since_ms, _)| since_ms) };
+        self.counted = Some((since_ms, at_ms));
+        for counts in connections {
+            let ClientIdentity { client_id, host, transactional_id, group, .. } = &*counts.identity;
+            let has_measured = counts.measured.is_some() || !counts.read_replicas.is_empty();
+            if counts.flows.is_empty() && group.is_empty() && transactional_id.is_empty() && !has_measured {
+                continue;
+            }
+            let key = ClientKey {
+                client_id: Arc::clone(client_id),
+                host: host.map_or_else(|| Arc::from(""), |host| Arc::from(format!("/{host}"))),
+                process: process_of(counts.connection),
+                transactional_id: Arc::clone(transactional_id),
+            };
+            Arc::make_mut(self.clients.entry(key).or_default()).apply_counts(counts, at_ms);
+        }
+        self.clients.retain(|_, client| client.seen_ms + CLIENT_EXPIRY_MS >= at_ms);
+        for client in self.clients.values_mut().filter(|client| !client.streams.values().all(TopicTraffic::is_idle)) {
+            for stream in Arc::make_mut(client).streams.values_mut() {
+                if is_gap {
+                    // The records of the gap would count as if they had passed now.
+                    (stream.records_rate, stream.bytes_rate) = (RateMeter::default(), RateMeter::default());
+                }
+                stream.sample(at_ms);
+            }
+        }
+        if self.clients.len() > CLIENTS_MAX {
+            let mut last_reports: Vec<u64> = self.clients.values().map(|client| client.seen_ms).collect();
+            let beyond = last_reports.len() - CLIENTS_MAX;
+            let oldest = *last_reports.select_nth_unstable(beyond).1;
+            self.clients.retain(|_, client| client.seen_ms > oldest);
+        }
+    }
+
+    /// Every client.
+    pub fn clients(&self) -> impl Iterator<Item = (&ClientKey, &ObservedClient)> {
+        self.clients.iter().map(|(key, client)| (key, &**client))
+    }
+
+    /// The clients with a client id and host. A client has an entry for each of its transactional ids.
+    pub fn by_id_and_host(&self, client_id: &Arc<str>, host: &Arc<str>) -> impl Iterator<Item = &ObservedClient> {
+        let first = ClientKey { client_id: Arc::clone(client_id), host: Arc::clone(host), ..ClientKey::default() };
+        let is_it = |key: &ClientKey| (&key.client_id, &key.host) == (client_id, host);
+        self.clients.range(first..).take_while(move |(key, _)| is_it(key)).map(|(_, client)| &**client)
+    }
+
+    /// The metrics of the clients with a client id and host. They can report them over any of their connections.
+    pub fn client_metrics(&self, client_id: &Arc<str>, host: &Arc<str>) -> ClientMetrics {
+        let reported = self.by_id_and_host(client_id, host).filter_map(|client| client.measured);
+        reported.fold(ClientMetrics::default(), ClientMetrics::worst_of)
+    }
+
+    /// The longest recent throttle time of the clients with a client id and host, in milliseconds.
+    pub fn throttle_ms(&self, client_id: &Arc<str>, host: &Arc<str>) -> u64 {
+        self.by_id_and_host(client_id, host).map(ObservedClient::throttle_ms).max().unwrap_or(0)
+    }
+
+    /// Since when clients are counted without a gap: rates are known a second later. `None`: they are not counted.
+    pub fn counted_since_ms(&self) -> Option<u64> {
+        self.counted.map(|(since_ms, _)| since_ms)
+    }
+
+    /// Their approximate size in memory, without the data that they share with others.
+    pub(in super::super) fn unshared_bytes(&self, other: &ClientTraffic) -> usize {
+        let is_own = |(key, client): &(&ClientKey, &Arc<ObservedClient>)| {
+            !other.clients.get(*key).is_some_and(|other| Arc::ptr_eq(other, client))
+        };
+        let held = |client: &Arc<ObservedClient>| -> usize {
+            let streams =
+                client.streams.values().map(|stream| size_of::<TopicTraffic>() + stream.history.memory_bytes());
+            size_of::<ObservedClient>() + streams.sum::<usize>()
+        };
+        let own: usize = self.clients.iter().filter(is_own).map(|(_, client)| held(client)).sum();
+        own + self.clients.len() * size_of::<(ClientKey, Arc<ObservedClient>)>()
+    }
+}

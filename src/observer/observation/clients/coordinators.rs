@@ -1,0 +1,270 @@
+//! The groups and transactional ids of the coordinators, for completion and forecasts.
+//!
+//! Invariant: a broker that is down coordinates nothing; the new coordinator reports its groups again.
+//!
+//! Not here: members, offsets and lag.
+
+use super::super::Observer;
+use super::super::partition::{BrokerLiveness, Liveness, liveness_of};
+use crate::view::{GroupsRequest, GroupsView, OpenTransaction, TransactionRow};
+use kafkarium_command::CompletionValue;
+use kafkarium_engine::observe::BrokerSnapshot;
+use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
+use kafkarium_protocol::ids::BrokerId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A transaction that is open for this long moves to the top, in milliseconds.
+const LONG_OPEN_MS: i64 = 1_000;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in super::super) struct CoordinatedGroup {
+    pub(in super::super) name: Arc<str>,
+    pub(in super::super) members: usize,
+    /// How many partitions it has committed offsets for, by topic.
+    pub(in super::super) committed: BTreeMap<String, usize>,
+}
+
+/// A transactional id.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in super::super) struct CoordinatedTransaction {
+    pub(in super::super) id: Arc<str>,
+    pub(in super::super) producer_id: i64,
+    /// Whether its transaction is open or ending.
+    pub(in super::super) is_open: bool,
+    /// Its result is decided.
+    is_ending: bool,
+    /// When it began, by its coordinator's wall clock, in milliseconds since 1970.
+    started_at_ms: i64,
+    /// The transaction timeout, in milliseconds.
+    timeout_ms: u64,
+    pub(in super::super) partitions: usize,
+}
+
+impl CoordinatedTransaction {
+    fn row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
+        let open = self.is_open.then(|| OpenTransaction {
+            for_ms: u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).unwrap_or(0),
+            timeout_ms: self.timeout_ms,
+            partitions: self.partitions,
+            is_ending: self.is_ending,
+        });
+        TransactionRow { id: Arc::clone(&self.id), coordinator, open }
+    }
+}
+
+/// The groups, transactional ids and share partitions that each broker last reported.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct CoordinatorSnapshots {
+    #[serde(with = "super::super::once::values")]
+    groups: BTreeMap<BrokerId, Arc<Vec<CoordinatedGroup>>>,
+    #[serde(with = "super::super::once::values")]
+    transactions: BTreeMap<BrokerId, Arc<Vec<CoordinatedTransaction>>>,
+    /// The records of share groups, by the leader of their partitions.
+    #[serde(default, with = "super::super::once::values")]
+    pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
+}
+
+impl CoordinatorSnapshots {
+    /// Stores the groups and transactional ids that a broker coordinates.
+    pub(in super::super) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+        replace_if_changed(&mut self.shares, snapshot.broker, snapshot.shares.clone());
+        if snapshot.requested_groups.is_some() {
+            // The snapshot has only some groups. The last one with all of them remains.
+            return;
+        }
+        let groups = snapshot.groups.iter().map(|group| {
+            let committed = group.offsets.iter().map(|(topic, partitions)| (topic.to_string(), partitions.len()));
+            CoordinatedGroup {
+                name: Arc::clone(&group.group),
+                members: group.members.len(),
+                committed: committed.collect(),
+            }
+        });
+        replace_if_changed(&mut self.groups, snapshot.broker, groups.collect());
+        let transactions = snapshot.transactions.iter().map(|transaction| CoordinatedTransaction {
+            id: Arc::clone(&transaction.id),
+            producer_id: transaction.state.producer_id,
+            is_open: transaction.is_open(),
+            is_ending: transaction.state.status.is_prepared(),
+            started_at_ms: transaction.state.started_at_ms,
+            timeout_ms: u64::try_from(transaction.state.timeout_ms).unwrap_or(0),
+            partitions: transaction.state.partitions.len(),
+        });
+        replace_if_changed(&mut self.transactions, snapshot.broker, transactions.collect());
+    }
+
+    /// Their approximate size in memory, without the data that they share with others.
+    pub(in super::super) fn unshared_bytes(&self, other: &CoordinatorSnapshots) -> usize {
+        let groups = self
+            .groups
+            .iter()
+            .filter(|(id, known)| !other.groups.get(id).is_some_and(|other| Arc::ptr_eq(other, known)));
+        let transactions = self
+            .transactions
+            .iter()
+            .filter(|(id, known)| !other.transactions.get(id).is_some_and(|other| Arc::ptr_eq(other, known)));
+        let shares = self
+            .shares
+            .iter()
+            .filter(|(id, known)| !other.shares.get(id).is_some_and(|other| Arc::ptr_eq(other, known)));
+        groups.map(|(_, known)| known.len() * 128).sum::<usize>()
+            + shares.flat_map(|(_, known)| known.iter()).map(|one| 64 + one.ranges.len() * 64).sum::<usize>()
+            + transactions.map(|(_, known)| known.len() * 64).sum::<usize>()
+    }
+
+    /// How many transactional ids are known.
+    pub(in super::super) fn transactions_len(&self) -> usize {
+        self.transactions.values().map(|known| known.len()).sum()
+    }
+
+    /// The groups whose coordinator is up.
+    fn groups<'a>(&'a self, liveness: &'a BrokerLiveness) -> impl Iterator<Item = &'a CoordinatedGroup> {
+        self.groups.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, groups)| groups.iter())
+    }
+
+    /// The transactional ids whose coordinator is up.
+    fn transactions<'a>(&'a self, liveness: &'a BrokerLiveness) -> impl Iterator<Item = &'a CoordinatedTransaction> {
+        self.transactions.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, known)| known.iter())
+    }
+
+    pub(in super::super) fn group<'a>(
+        &'a self,
+        liveness: &'a BrokerLiveness,
+        name: &str,
+    ) -> Option<&'a CoordinatedGroup> {
+        self.groups(liveness).find(|group| *group.name == *name)
+    }
+
+    pub(in super::super) fn transaction<'a>(
+        &'a self,
+        liveness: &'a BrokerLiveness,
+        id: &str,
+    ) -> Option<&'a CoordinatedTransaction> {
+        self.transactions(liveness).find(|known| *known.id == *id)
+    }
+
+    /// The transactional id that writes with a producer id.
+    pub(in super::super) fn transactional_id(&self, liveness: &BrokerLiveness, producer_id: i64) -> Option<Arc<str>> {
+        self.transactions(liveness).find(|known| known.producer_id == producer_id).map(|known| Arc::clone(&known.id))
+    }
+
+    /// The transactional ids with this prefix, at most `limit`, in order.
+    pub(in super::super) fn transactional_id_completions(
+        &self,
+        liveness: &BrokerLiveness,
+        start: &str,
+        limit: usize,
+    ) -> Vec<CompletionValue> {
+        let mut found: Vec<&CoordinatedTransaction> =
+            self.transactions(liveness).filter(|known| known.id.starts_with(start)).collect();
+        found.sort_by(|a, b| a.id.cmp(&b.id));
+        let value = |known: &CoordinatedTransaction| {
+            let note = if known.is_open { "open" } else { "no open transaction" };
+            CompletionValue { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
+        };
+        found.into_iter().take(limit).map(value).collect()
+    }
+}
+
+impl Observer {
+    /// A transactional id and its transaction.
+    pub(in super::super) fn transaction_row(&self, id: &str) -> Option<TransactionRow> {
+        let known = self.coordinated.transactions.iter().filter(|(broker, _)| is_up(&self.liveness, **broker));
+        let mut all = known.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
+        let (broker, known) = all.find(|(_, known)| *known.id == *id)?;
+        Some(known.row(broker, self.moment.wall_ms))
+    }
+
+    /// The groups and transactional ids.
+    pub(in super::super) fn groups_view(&self, request: &GroupsRequest) -> GroupsView {
+        let known = &self.coordinated.transactions;
+        let up = known.iter().filter(|(id, _)| is_up(&self.liveness, **id));
+        let mut all: Vec<(BrokerId, &CoordinatedTransaction)> =
+            up.flat_map(|(id, known)| known.iter().map(move |one| (*id, one))).collect();
+        let transactional_ids = all.len();
+        sort_and_truncate(&mut all, request.row_count, self.moment.wall_ms);
+        let mut view = self.groups.view(request, &self.group_context());
+        for member in view.detail.iter_mut().flat_map(|detail| &mut detail.members) {
+            member.measured = self.flows.client_metrics(&member.client, &member.host);
+            member.throttle_ms = self.flows.throttle_ms(&member.client, &member.host);
+        }
+        if let Some(detail) = &mut view.detail {
+            self.fill_read_replicas(detail);
+        }
+        self.fill_share_partitions(&mut view);
+        GroupsView {
+            transactions: all.iter().map(|(id, one)| one.row(*id, self.moment.wall_ms)).collect(),
+            transactional_ids,
+            ..view
+        }
+    }
+}
+
+/// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
+/// not jump.
+fn sort_and_truncate(all: &mut Vec<(BrokerId, &CoordinatedTransaction)>, count: usize, wall_ms: i64) {
+    let since = |one: &CoordinatedTransaction| {
+        let is_lasting = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
+        if is_lasting { one.started_at_ms } else { i64::MAX }
+    };
+    let order = |(_, one): &(BrokerId, &CoordinatedTransaction), (_, other): &(BrokerId, &CoordinatedTransaction)| {
+        (since(one), &one.id).cmp(&(since(other), &other.id))
+    };
+    // Rows out of view are not sorted, because this runs for every view.
+    if count < all.len() {
+        all.select_nth_unstable_by(count, order);
+        all.truncate(count);
+    }
+    all.sort_by(order);
+}
+
+/// Keeps the old list if it has not changed, because copies share it.
+fn replace_if_changed<T: PartialEq>(known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>, broker: BrokerId, reported: Vec<T>) {
+    if known.get(&broker).is_none_or(|before| **before != reported) {
+        known.insert(broker, Arc::new(reported));
+    }
+}
+
+fn is_up(liveness: &BrokerLiveness, broker: BrokerId) -> bool {
+    matches!(liveness_of(liveness, broker), Liveness::Up { .. })
+}
+
+/// `no members`, `1 member`, `2 members`.
+pub(in super::super) fn format_member_count(count: usize) -> String {
+    match count {
+        0 => "no members".to_owned(),
+        1 => "1 member".to_owned(),
+        count => format!("{count} members"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn known(id: &str, started_at_ms: Option<i64>) -> CoordinatedTransaction {
+        CoordinatedTransaction {
+            id: Arc::from(id),
+            producer_id: 1,
+            is_open: started_at_ms.is_some(),
+            is_ending: false,
+            started_at_ms: started_at_ms.unwrap_or(-1),
+            timeout_ms: 60_000,
+            partitions: 2,
+        }
+    }
+
+    #[test]
+    fn hanging_transactions_come_first_and_short_ones_keep_their_order() {
+        let reported = [known("a", None), known("b", Some(9_900)), known("c", Some(5_000)), known("d", Some(2_000))];
+        let mut all: Vec<(BrokerId, &CoordinatedTransaction)> = reported.iter().map(|one| (BrokerId(1), one)).collect();
+        sort_and_truncate(&mut all, 9, 10_000);
+        assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a", "b"]);
+        sort_and_truncate(&mut all, 3, 10_000);
+        assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a"]);
+        let row = all[0].1.row(BrokerId(1), 10_000);
+        assert_eq!(row.open.map(|open| (open.for_ms, open.partitions)), Some((8_000, 2)));
+    }
+}

@@ -1,0 +1,60 @@
+//! Consumers that read from a follower, because it is in their rack (KIP-392).
+//!
+//! Invariant: the partition's leader has sent the consumer there, which is valid as long as it leads. A consumer that reads from the leader is left out.
+//!
+//! Deliberately not here: which replica is the nearest (`engine/api/fetch`).
+
+use super::super::Observer;
+use super::super::partition::ObservedPartition;
+use super::client_traffic::ObservedClient;
+use crate::view::{EventKind, ExplanationStep, FollowerReader, GroupDetail, GroupMember};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
+
+/// The follower that a client reads a partition from, if it is one.
+fn follower_of(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
+    let state = &partition.state;
+    client.read_replica(partition.id, state.leader_epoch).filter(|broker| state.leader != Some(*broker))
+}
+
+impl Observer {
+    /// The consumers that read a partition from a follower, by client.
+    pub(in super::super) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerReader> {
+        let readers = self.flows.clients().filter_map(|(key, client)| {
+            let broker = follower_of(client, partition)?;
+            let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
+            let (client, host) = (key.client_id.clone(), key.host.clone());
+            Some(FollowerReader { client, host, broker, rack })
+        });
+        readers.collect()
+    }
+
+    /// Adds the followers that members read from to the partitions of a group.
+    pub(super) fn fill_read_replicas(&self, group: &mut GroupDetail) {
+        let clients = |member: &GroupMember| self.flows.by_id_and_host(&member.client, &member.host).collect();
+        let members: Vec<Vec<&ObservedClient>> = group.members.iter().map(clients).collect();
+        for one in &mut group.partitions {
+            let Some(owners) = one.owner.and_then(|owner| members.get(owner)) else { continue };
+            let Some(partition) = self.partitions.by_name(&one.name.topic, one.name.partition) else { continue };
+            one.follower = owners.iter().find_map(|client| follower_of(client, partition));
+        }
+    }
+
+    /// The same as sentences, one for each follower.
+    pub(in super::super) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<ExplanationStep> {
+        let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
+        for reader in self.follower_readers(partition) {
+            let (names, rack) = by_broker.entry(reader.broker).or_default();
+            names.push(reader.client.to_string());
+            *rack = reader.rack;
+        }
+        let step = |(broker, (names, rack)): (BrokerId, (Vec<String>, Option<String>))| {
+            let rack = rack.map(|rack| format!(" of rack {rack}")).unwrap_or_default();
+            let (names, reads) = (names.join(", "), if names.len() == 1 { "reads" } else { "read" });
+            let text =
+                format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
+            ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::GroupStable, text, expected: false }
+        };
+        by_broker.into_iter().map(step).collect()
+    }
+}

@@ -1,0 +1,700 @@
+//! Consumer groups, assembled from the reports of their coordinators.
+//!
+//! Invariants: a group stays when its coordinator is gone, until another coordinator reports it, or its own coordinator no longer does. The cost of a
+//! view depends on its window and on the one group in detail. Histories are ring buffers.
+//!
+//! Not here: log end offsets, which belong to the partitions and are passed in.
+
+use super::super::meter::SampleRing;
+use crate::pipelines::GroupInput;
+use crate::view::{
+    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState, GroupsRequest,
+    GroupsView, OTHER_KINDS, PartitionName, RebalanceEffect, STUCK_AFTER_MS, StuckGroup,
+};
+use kafkarium_command::PartitionArg;
+use kafkarium_command::predicate::{GroupPhase, GroupStats};
+use kafkarium_engine::group::classic::GroupState as Classic;
+use kafkarium_engine::group::consumer::image::ConsumerGroupState;
+use kafkarium_engine::group::offsets::lag;
+use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_engine::group::snapshot::{GroupSnapshot, MemberSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_engine::observe::EventId;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::telemetry::ClientMetrics;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The interval between lag samples, and their number: a minute in total.
+const SAMPLE_MS: u64 = 1_000;
+const SAMPLES: usize = 60;
+/// The same for each partition.
+const PARTITION_SAMPLE_MS: u64 = 2_000;
+const PARTITION_SAMPLES: usize = 30;
+/// How many of these samples the commit rate is measured over: most groups commit every five seconds.
+const COMMITS_SAMPLES: usize = 8;
+/// How many events are kept for groups that are not known yet.
+const EARLY_MAX: usize = 256;
+/// How many rebalances are kept for each group.
+const REBALANCES_MAX: usize = 16;
+
+/// How many groups without progress are compared to find the one with the longest wait.
+const STUCK_MAX: usize = 8;
+/// If a group's offsets are older than this, in milliseconds, it is not known whether it makes progress.
+const OFFSETS_STALE_MS: u64 = 10_000;
+
+/// The approximate sizes of a map entry and of a member.
+const ENTRY_BYTES: usize = 64;
+const MEMBER_BYTES: usize = 512;
+
+/// A partition, by its topic's name and its number.
+type NamedPartition = (Arc<str>, i32);
+
+/// The state of one group.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct ObservedGroup {
+    #[serde(with = "super::super::once")]
+    #[serde(rename = "told")]
+    snapshot: Arc<GroupSnapshot>,
+    coordinator: BrokerId,
+    coordinator_before: Option<BrokerId>,
+    state: GroupState,
+    since_ms: u64,
+    stable_until_ms: Option<u64>,
+    lag: Option<u64>,
+    lag_history: SampleRing<u64>,
+    /// The newest last.
+    #[serde(with = "super::super::once")]
+    rebalances: Arc<Vec<GroupRebalance>>,
+    /// The assignment when the group was last stable or empty.
+    #[serde(with = "super::super::once")]
+    owners: Arc<BTreeMap<NamedPartition, Arc<str>>>,
+    /// Lag and high watermark of each partition with a committed offset.
+    histories: BTreeMap<NamedPartition, SampleRing<(u64, i64)>>,
+    /// Whether a member made no progress, at the last check.
+    is_stuck: bool,
+    /// The time of that check, in samples of its partitions.
+    #[serde(rename = "looked_at")]
+    checked_at: u64,
+    /// When the offsets behind its lag were reported, in milliseconds.
+    #[serde(skip)]
+    measured_ms: Option<u64>,
+}
+
+/// The facts that explain the state of a group.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in super::super) struct GroupStatus {
+    pub(in super::super) state: GroupState,
+    pub(in super::super) coordinator: BrokerId,
+    pub(in super::super) since_ms: u64,
+    pub(in super::super) rebalancing: Option<EventId>,
+}
+
+/// The data that groups need from partitions and coordinators.
+pub(in super::super) trait GroupContext {
+    fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
+    /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
+    fn coordinator(&self, partition: i32) -> Option<BrokerId>;
+    /// When a group's offsets were reported, in milliseconds; `None` if its coordinator always reports them. Attached clusters are only asked for
+    /// the groups in view.
+    fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
+        None
+    }
+    /// The lag of a share group in records; `None` if no leader reports it.
+    fn share_group_lag(&self, _group: &str) -> Option<u64> {
+        None
+    }
+}
+
+/// The consumer groups of a cluster, assembled from the snapshots of their coordinators.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct ObservedGroups {
+    #[serde(with = "super::super::once::values")]
+    known: BTreeMap<Arc<str>, Arc<ObservedGroup>>,
+    /// When their coordinators last reported them.
+    #[serde(skip)]
+    reported_at: BTreeMap<Arc<str>, u64>,
+    /// The events of their last rebalances. An event can arrive before the group is known.
+    rebalancing: BTreeMap<Arc<str>, EventId>,
+}
+
+/// The state of a group, as its coordinator reports it.
+pub fn group_state(snapshot: &GroupSnapshot) -> GroupState {
+    match (&snapshot.consumer, snapshot.state) {
+        (Some(consumer), _) => match consumer.state {
+            ConsumerGroupState::Empty => GroupState::Empty,
+            ConsumerGroupState::Assigning => GroupState::Assigning,
+            ConsumerGroupState::Reconciling => GroupState::Reconciling,
+            ConsumerGroupState::Stable => GroupState::Stable,
+        },
+        (None, Classic::Empty) => GroupState::Empty,
+        (None, Classic::PreparingRebalance) => GroupState::Preparing,
+        (None, Classic::CompletingRebalance) => GroupState::Completing,
+        (None, Classic::Stable) => GroupState::Stable,
+    }
+}
+
+/// The facts about a group for predicates. `None` while it has no coordinator: the last report may be outdated, and clients get
+/// `COORDINATOR_NOT_AVAILABLE`.
+pub fn group_stats(
+    snapshot: &GroupSnapshot,
+    state: GroupState,
+    high_watermark: impl Fn(&str, i32) -> Option<i64>,
+) -> Option<GroupStats> {
+    let phase = match state {
+        GroupState::NoCoordinator => return None,
+        GroupState::Empty => GroupPhase::Empty,
+        GroupState::Stable => GroupPhase::Stable,
+        GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
+            GroupPhase::Rebalancing
+        }
+    };
+    let committed: Vec<(PartitionArg, i64)> = snapshot
+        .offsets
+        .iter()
+        .flat_map(|(topic, all)| {
+            let named = |partition: &i32| PartitionArg { topic: topic.to_string(), partition: *partition };
+            all.iter().map(move |(partition, committed)| (named(partition), committed.offset))
+        })
+        .collect();
+    let behind = committed
+        .iter()
+        .map(|(partition, offset)| Some(lag(*offset, high_watermark(&partition.topic, partition.partition)?)));
+    // The sum is only known if the lag of every partition is.
+    let lag = behind.sum::<Option<u64>>().filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
+    let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
+    Some(GroupStats { phase, members: snapshot.members.len(), generation, lag, committed, share_stats: None })
+}
+
+impl ObservedGroups {
+    /// A copy without the data that only the next report needs.
+    pub(in super::super) fn clone_for_recording(&self) -> ObservedGroups {
+        let (known, rebalancing) = (self.known.clone(), self.rebalancing.clone());
+        ObservedGroups { known, rebalancing, reported_at: BTreeMap::new() }
+    }
+
+    /// Their size in memory, without the data that they share with others.
+    pub(in super::super) fn unshared_bytes(&self, other: &ObservedGroups) -> usize {
+        let is_own = |(name, known): &(&Arc<str>, &Arc<ObservedGroup>)| {
+            !other.known.get(*name).is_some_and(|other| Arc::ptr_eq(other, known))
+        };
+        let own: usize = self.known.iter().filter(is_own).map(|(_, known)| known.memory_bytes()).sum();
+        own + (self.known.len() + self.rebalancing.len()) * ENTRY_BYTES
+    }
+
+    /// Takes in a coordinator's report of its groups: of all, or of those in `requested`.
+    pub(in super::super) fn apply_snapshots(
+        &mut self,
+        broker: BrokerId,
+        at_ms: u64,
+        snapshot: &[GroupSnapshot],
+        requested: Option<&[Arc<str>]>,
+        context: &dyn GroupContext,
+    ) {
+        let names: BTreeSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
+        // The broker is still the coordinator and does not report the group: it was deleted, or never persisted.
+        let is_deleted = |name: &str, known: &ObservedGroup| {
+            known.coordinator == broker
+                && !names.contains(name)
+                && context.coordinator(known.snapshot.partition) == Some(broker)
+        };
+        match requested {
+            None => {
+                self.known.retain(|name, known| !is_deleted(name, known));
+                self.reported_at.retain(|name, _| self.known.contains_key(name));
+            }
+            Some(requested) => {
+                for name in requested {
+                    if self.known.get(name).is_some_and(|known| is_deleted(name, known)) {
+                        self.known.remove(name);
+                        self.reported_at.remove(name);
+                    }
+                }
+            }
+        }
+        for group in snapshot {
+            // A former coordinator that does not know yet that it was replaced is ignored.
+            let is_coordinator = context.coordinator(group.partition).is_none_or(|coordinator| coordinator == broker);
+            let new = || Arc::new(ObservedGroup::new(group, broker, at_ms));
+            let known = self.known.entry(Arc::clone(&group.group)).or_insert_with(new);
+            if known.coordinator != broker && !is_coordinator {
+                continue;
+            }
+            let previous_ms = self.reported_at.insert(Arc::clone(&group.group), at_ms).unwrap_or(at_ms);
+            if !known.is_unchanged(group, broker, at_ms, context) {
+                Arc::make_mut(known).apply_snapshot(group, broker, previous_ms, at_ms, context);
+            }
+        }
+    }
+
+    /// The window of rows, and one group in detail. Other groups cost only a comparison.
+    pub(in super::super) fn view(&self, request: &GroupsRequest, context: &dyn GroupContext) -> GroupsView {
+        let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
+            Some(pattern) => (true, pattern),
+            None => (false, &request.filter[..]),
+        };
+        let pattern = pattern.to_lowercase();
+        let passes = |name: &str| pattern.is_empty() || name.to_lowercase().contains(&pattern) != is_inverted;
+        let mut shown: Vec<(&Arc<str>, &Arc<ObservedGroup>)> =
+            self.known.iter().filter(|(name, _)| passes(name)).collect();
+        if request.by_lag {
+            shown.sort_by_key(|(_, known)| std::cmp::Reverse(known.lag));
+        }
+        let is_selected = |(name, _): &(&Arc<str>, &Arc<ObservedGroup>)| request.selected.as_ref() == Some(*name);
+        let selected_index = shown.iter().position(is_selected).unwrap_or(0);
+        let rows = shown.iter().skip(request.first_row).take(request.row_count);
+        let detail = shown.get(selected_index).map(|(_, known)| known.detail(request.spark_samples, context));
+        GroupsView {
+            rows: rows.map(|(name, known)| known.row(name, request.spark_samples, context)).collect(),
+            first_row: request.first_row,
+            total: shown.len(),
+            known: self.known.len(),
+            selected_index,
+            detail: detail.map(Box::new),
+            transactions: Vec::new(),
+            transactional_ids: 0,
+        }
+    }
+
+    /// The group that has made no progress for longest.
+    pub(in super::super) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupContext) -> Option<StuckGroup> {
+        let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
+        stuck.filter_map(|known| known.detail(1, context).stuck(now_ms)).max_by_key(|stuck| stuck.stalled_ms)
+    }
+
+    pub(in super::super) fn detail(&self, name: &str, context: &dyn GroupContext) -> Option<GroupDetail> {
+        Some(self.known.get(name)?.detail(1, context))
+    }
+
+    /// At most `limit` groups that have committed an offset in a partition, by name.
+    pub(in super::super) fn readers_of(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
+        let committed =
+            |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
+        let readers = self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)));
+        readers.take(limit).collect()
+    }
+
+    /// The groups that have committed an offset for a topic or read it: their names, numbers of members and lags there. Groups with members come
+    /// first.
+    pub(in super::super) fn groups_using(
+        &self,
+        topic: &str,
+        context: &dyn GroupContext,
+    ) -> Vec<(Arc<str>, usize, u64)> {
+        let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
+            let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
+            let committed = known.snapshot.offsets.get(topic);
+            if committed.is_none() && !reads {
+                return None;
+            }
+            let committed = committed.into_iter().flatten();
+            let behind = committed.filter_map(|(partition, committed)| {
+                Some(lag(committed.offset, context.high_watermark(topic, *partition)?))
+            });
+            Some((Arc::clone(name), known.snapshot.members.len(), behind.sum()))
+        };
+        let mut users: Vec<_> = self.known.iter().filter_map(user).collect();
+        users.sort_by_key(|(_, members, _)| *members == 0);
+        users
+    }
+
+    /// The committed offsets of a group, by topic and partition.
+    pub(in super::super) fn committed_offsets(
+        &self,
+        name: &str,
+    ) -> Option<&BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>> {
+        Some(&self.known.get(name)?.snapshot.offsets)
+    }
+
+    /// The data about groups that pipelines need.
+    pub(in super::super) fn pipeline_inputs(&self, context: &dyn GroupContext) -> Vec<GroupInput> {
+        let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
+        let input = |known: &Arc<ObservedGroup>| {
+            let mut input = GroupInput::from_snapshot(&known.snapshot, high_watermark);
+            for (topic, waiting) in &mut input.waiting {
+                waiting.commits_per_s = known.commits_per_s(topic);
+            }
+            input
+        };
+        self.known.values().map(input).collect()
+    }
+
+    /// How many groups are known.
+    pub(in super::super) fn len(&self) -> usize {
+        self.known.len()
+    }
+
+    /// The names of at most `limit` groups.
+    pub(in super::super) fn names(&self, limit: usize) -> Vec<Arc<str>> {
+        self.known.keys().take(limit).cloned().collect()
+    }
+
+    pub(in super::super) fn record_rebalance_event(&mut self, group: &str, event: EventId) {
+        self.rebalancing.insert(Arc::from(group), event);
+        if self.rebalancing.len() > self.known.len() + EARLY_MAX {
+            self.rebalancing.retain(|group, _| self.known.contains_key(group));
+        }
+    }
+
+    /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
+    /// rebalance.
+    pub(in super::super) fn status(&self, group: &str, context: &dyn GroupContext) -> Option<GroupStatus> {
+        let known = self.known.get(group)?;
+        Some(GroupStatus {
+            state: known.current_state(context),
+            coordinator: known.coordinator,
+            since_ms: known.since_ms,
+            rebalancing: self.rebalancing.get(group).copied(),
+        })
+    }
+
+    /// The facts about a group for predicates.
+    pub(in super::super) fn stats(
+        &self,
+        name: &str,
+        context: &dyn GroupContext,
+        high_watermark: impl Fn(&str, i32) -> Option<i64>,
+    ) -> Option<GroupStats> {
+        let known = self.known.get(name)?;
+        group_stats(&known.snapshot, known.current_state(context), high_watermark)
+    }
+
+    /// The groups with this prefix, and their states.
+    pub(in super::super) fn starting_with<'a>(
+        &'a self,
+        start: &'a str,
+    ) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
+        self.known.iter().filter(move |(name, _)| name.starts_with(start)).map(|(name, known)| (name, known.state))
+    }
+}
+
+impl ObservedGroup {
+    fn new(snapshot: &GroupSnapshot, coordinator: BrokerId, at_ms: u64) -> ObservedGroup {
+        ObservedGroup {
+            snapshot: Arc::new(snapshot.clone()),
+            coordinator,
+            coordinator_before: None,
+            state: group_state(snapshot),
+            since_ms: at_ms,
+            stable_until_ms: None,
+            lag: None,
+            lag_history: SampleRing::new(SAMPLE_MS, SAMPLES),
+            rebalances: Arc::default(),
+            owners: Arc::new(owners_of(snapshot)),
+            histories: BTreeMap::new(),
+            is_stuck: false,
+            checked_at: 0,
+            measured_ms: None,
+        }
+    }
+
+    /// Whether a report brings nothing new, so that it can be skipped.
+    fn is_unchanged(&self, snapshot: &GroupSnapshot, broker: BrokerId, at_ms: u64, context: &dyn GroupContext) -> bool {
+        let is_same = || self.coordinator == broker && *self.snapshot == *snapshot;
+        let lags = || snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
+        let is_read = |(topic, (partition, committed)): (&Arc<str>, (&i32, &CommittedOffset))| {
+            let known = self.histories.get(&(Arc::clone(topic), *partition));
+            match (context.high_watermark(topic, *partition), known) {
+                (Some(end), Some(known)) => known.is_unchanged(at_ms, (lag(committed.offset, end), end)),
+                (None, known) => known.is_none(),
+                (Some(_), None) => false,
+            }
+        };
+        let is_judged = !self.is_stuck || context.offsets_reported_ms(&snapshot.group).is_none();
+        is_same() && is_judged && self.lag_history.is_unchanged(at_ms, self.lag.unwrap_or(0)) && lags().all(is_read)
+    }
+
+    /// Its approximate size in memory.
+    fn memory_bytes(&self) -> usize {
+        let entries = self.histories.len().next_multiple_of(11) * size_of::<(NamedPartition, SampleRing<(u64, i64)>)>();
+        let histories = entries + self.histories.values().map(SampleRing::memory_bytes).sum::<usize>();
+        let (members, offsets) =
+            (self.snapshot.members.len(), self.snapshot.offsets.values().map(BTreeMap::len).sum::<usize>());
+        let rebalances = self.rebalances.capacity() * size_of::<GroupRebalance>();
+        size_of::<ObservedGroup>()
+            + histories
+            + self.lag_history.memory_bytes()
+            + members * MEMBER_BYTES
+            + offsets * 3 * ENTRY_BYTES
+            + rebalances
+    }
+
+    /// Takes in a report; `previous_ms` is the time of the previous one.
+    fn apply_snapshot(
+        &mut self,
+        snapshot: &GroupSnapshot,
+        broker: BrokerId,
+        previous_ms: u64,
+        at_ms: u64,
+        context: &dyn GroupContext,
+    ) {
+        if self.coordinator != broker {
+            let cause = format!("coordinator moved {} → {broker}", self.coordinator);
+            self.coordinator_before = Some(std::mem::replace(&mut self.coordinator, broker));
+            // No partition moves. It took as long as there was no coordinator, if that was observed.
+            let is_watched = context.offsets_reported_ms(&snapshot.group).is_none()
+                || self.measured_ms.is_some_and(|ms| previous_ms <= ms + OFFSETS_STALE_MS);
+            let took_ms = is_watched.then(|| at_ms.saturating_sub(previous_ms));
+            let effect = Some(RebalanceEffect { took_ms, moved: 0, members: snapshot.members.len() });
+            self.record_rebalance(GroupRebalance { at_ms, generation: None, cause, effect });
+        }
+        let state = group_state(snapshot);
+        if state != self.state {
+            self.stable_until_ms = match (self.state, state) {
+                (_, GroupState::Stable) => None,
+                (GroupState::Stable, _) => Some(at_ms),
+                _ => self.stable_until_ms,
+            };
+            (self.state, self.since_ms) = (state, at_ms);
+        }
+        for rebalance in &snapshot.rebalances {
+            let at_ms = rebalance.at.as_millis();
+            let (generation, cause) = (Some(rebalance.generation), rebalance.cause.clone());
+            self.record_rebalance(GroupRebalance { at_ms, generation, cause, effect: None });
+        }
+        if *self.snapshot != *snapshot {
+            self.snapshot = Arc::new(snapshot.clone());
+        }
+        if matches!(state, GroupState::Stable | GroupState::Empty) {
+            self.finish_rebalance();
+        }
+        match context.offsets_reported_ms(&snapshot.group) {
+            // Against a newer high watermark, an old committed offset would look like a lack of progress.
+            Some(reported_ms) if self.measured_ms == Some(reported_ms) && self.lag.is_some() => {
+                self.is_stuck &= at_ms.saturating_sub(reported_ms) <= OFFSETS_STALE_MS;
+            }
+            reported_ms => {
+                let before_ms = std::mem::replace(&mut self.measured_ms, reported_ms);
+                if reported_ms.zip(before_ms).is_some_and(|(now, before)| now > before + OFFSETS_STALE_MS) {
+                    // Commits in between were not observed: that is no lack of progress.
+                    self.histories.clear();
+                }
+                self.sample_lag(at_ms, context);
+            }
+        }
+    }
+
+    /// The group is stable or empty: sets the effect of its last rebalance.
+    fn finish_rebalance(&mut self) {
+        let owners = owners_of(&self.snapshot);
+        let (since_ms, members) = (self.since_ms, self.snapshot.members.len());
+        let moved = owners.iter().filter(|(name, owner)| self.owners.get(*name) != Some(*owner)).count();
+        let left = self.owners.keys().filter(|name| !owners.contains_key(*name)).count();
+        if self.rebalances.last().is_some_and(|last| last.effect.is_none())
+            && let Some(last) = Arc::make_mut(&mut self.rebalances).last_mut()
+        {
+            let took_ms = Some(since_ms.saturating_sub(last.at_ms));
+            last.effect = Some(RebalanceEffect { took_ms, moved: moved + left, members });
+        }
+        if *self.owners != owners {
+            self.owners = Arc::new(owners);
+        }
+    }
+
+    fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupContext) {
+        let partitions = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
+        let is_share = self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
+        self.lag = if is_share { context.share_group_lag(&self.snapshot.group) } else { None };
+        for (topic, (partition, committed)) in partitions {
+            let Some(end) = context.high_watermark(topic, *partition) else { continue };
+            let lag = lag(committed.offset, end);
+            self.lag = Some(self.lag.unwrap_or(0) + lag);
+            let history = self.histories.entry((Arc::clone(topic), *partition));
+            let empty = || SampleRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
+            history.or_insert_with(empty).push(at_ms, (lag, end));
+        }
+        self.lag_history.push(at_ms, self.lag.unwrap_or(0));
+        // A lack of progress takes seconds to see, so the histories are not checked each time.
+        let sample = at_ms / PARTITION_SAMPLE_MS;
+        if sample != std::mem::replace(&mut self.checked_at, sample) {
+            self.is_stuck = self.has_stalled_member(at_ms);
+        }
+    }
+
+    /// Whether a member reads a partition and commits nothing although records wait.
+    fn has_stalled_member(&self, at_ms: u64) -> bool {
+        if self.state != GroupState::Stable
+            || at_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS
+            || self.lag == Some(0)
+        {
+            return false;
+        }
+        self.snapshot.offsets.iter().any(|(topic, all)| {
+            all.iter().any(|(partition, committed)| {
+                let name = PartitionName { topic: Arc::clone(topic), partition: *partition };
+                self.owners.contains_key(&(Arc::clone(topic), *partition))
+                    && self.stalled_ms(&name, committed.offset) >= STUCK_AFTER_MS
+            })
+        })
+    }
+
+    /// How long ago an offset was the end of a partition, in milliseconds.
+    fn behind_ms(&self, name: &PartitionName, committed: i64, end: i64) -> Option<u64> {
+        if committed >= end {
+            return Some(0);
+        }
+        let history = self.histories.get(&(Arc::clone(&name.topic), name.partition))?.newest(PARTITION_SAMPLES);
+        let slots = history.iter().rev().position(|(_, end)| *end <= committed);
+        match slots {
+            Some(slots) => Some(slots as u64 * PARTITION_SAMPLE_MS),
+            None if history.len() == PARTITION_SAMPLES => Some(BEHIND_MAX_MS),
+            // The history is too short to know.
+            None => None,
+        }
+    }
+
+    /// How long nothing was committed while the partition grew; 0 if the group usually waits that long: some commit only twice a minute.
+    fn stalled_ms(&self, name: &PartitionName, committed: i64) -> u64 {
+        let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return 0 };
+        let history = history.newest(PARTITION_SAMPLES);
+        let stalled_at = |(lag, end): &(u64, i64)| i64::try_from(*lag).ok().filter(|lag| *lag > 0).map(|lag| end - lag);
+        let slots = history.iter().rev().take_while(|sample| stalled_at(sample) == Some(committed)).count();
+        let (before, now) = history.split_at(history.len() - slots);
+        let has_grown = slots > 1 && now[0].1 < now[slots - 1].1;
+        let runs = before.chunk_by(|one, next| stalled_at(one).is_some() && stalled_at(one) == stalled_at(next));
+        let is_usual = runs.map(<[_]>::len).max().is_some_and(|longest| slots * 2 <= longest * 3);
+        if has_grown && !is_usual { (slots as u64 - 1) * PARTITION_SAMPLE_MS } else { 0 }
+    }
+
+    /// The rate of its commits in a topic, in records a second, over several commits.
+    fn commits_per_s(&self, topic: &Arc<str>) -> Option<u64> {
+        let of_topic = self.histories.range((Arc::clone(topic), 0)..).take_while(|((name, _), _)| name == topic);
+        let rates = of_topic.filter_map(|(_, history)| {
+            let lately = history.newest(COMMITS_SAMPLES);
+            let (first, last) = (lately.first()?, lately.last()?);
+            let committed = |(lag, end): &(u64, i64)| end - i64::try_from(*lag).unwrap_or(0);
+            let passed_ms = (lately.len() as u64 - 1) * PARTITION_SAMPLE_MS;
+            let records = u64::try_from(committed(last) - committed(first)).unwrap_or(0);
+            (lately.len() == COMMITS_SAMPLES).then(|| records * 1_000 / passed_ms)
+        });
+        rates.reduce(|one, other| one + other)
+    }
+
+    fn partition_lag_history(&self, name: &PartitionName, samples: usize) -> Vec<u64> {
+        let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return Vec::new() };
+        let most = |samples: &[(u64, i64)]| samples.iter().copied().max_by_key(|(lag, _)| *lag).unwrap_or((0, 0));
+        let window_ms = PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64;
+        history.columns(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
+    }
+
+    fn record_rebalance(&mut self, rebalance: GroupRebalance) {
+        let is_same = |known: &GroupRebalance| {
+            (known.at_ms, known.generation, &known.cause) == (rebalance.at_ms, rebalance.generation, &rebalance.cause)
+        };
+        if !self.rebalances.iter().any(is_same) {
+            let rebalances = Arc::make_mut(&mut self.rebalances);
+            rebalances.push(rebalance);
+            rebalances.sort_by_key(|rebalance| rebalance.at_ms);
+            let beyond = rebalances.len().saturating_sub(REBALANCES_MAX);
+            rebalances.drain(..beyond);
+        }
+    }
+
+    fn current_state(&self, context: &dyn GroupContext) -> GroupState {
+        if context.coordinator(self.snapshot.partition).is_none() { GroupState::NoCoordinator } else { self.state }
+    }
+
+    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn GroupContext) -> GroupRow {
+        let most = |samples: &[u64]| samples.iter().copied().max().unwrap_or(0);
+        let window_ms = SAMPLE_MS * SAMPLES as u64;
+        GroupRow {
+            name: Arc::clone(name),
+            state: self.current_state(context),
+            members: Some(self.snapshot.members.len()),
+            lag: self.lag,
+            is_lag_awaited: false,
+            is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
+            lag_history: self.lag_history.columns(window_ms, samples.max(1), most),
+        }
+    }
+
+    fn detail(&self, samples: usize, context: &dyn GroupContext) -> GroupDetail {
+        let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
+        members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
+        let committed = self.snapshot.offsets.iter().flat_map(|(topic, partitions)| {
+            partitions.keys().map(|partition| PartitionName { topic: Arc::clone(topic), partition: *partition })
+        });
+        let read = members.iter().flat_map(|member| member.owns.iter().chain(&member.pending_assignment).cloned());
+        let names: BTreeSet<PartitionName> = committed.chain(read).collect();
+        let partition = |name: PartitionName| {
+            let offsets = self.snapshot.offsets.get(&name.topic);
+            let committed = offsets.and_then(|offsets| offsets.get(&name.partition)).map(|committed| committed.offset);
+            let end = context.high_watermark(&name.topic, name.partition);
+            GroupPartition {
+                owner: members.iter().position(|member| member.owns.contains(&name)),
+                follower: None,
+                behind_ms: committed.zip(end).and_then(|(committed, end)| self.behind_ms(&name, committed, end)),
+                stalled_ms: committed.map_or(0, |committed| self.stalled_ms(&name, committed)),
+                lag_history: self.partition_lag_history(&name, samples),
+                committed,
+                end,
+                name,
+            }
+        };
+        // Kafka's eager assignors revoke all partitions first (KIP-429).
+        let is_eager = self.snapshot.protocol.as_deref().is_none_or(|protocol| !protocol.contains("cooperative"));
+        GroupDetail {
+            name: Arc::clone(&self.snapshot.group),
+            state: self.current_state(context),
+            since_ms: self.since_ms,
+            stable_until_ms: self.stable_until_ms,
+            state_ends_ms: self.snapshot.state_ends_at.map(Instant::as_millis),
+            reads_during_rebalance: self.snapshot.consumer.is_some() || !is_eager,
+            is_consumer_protocol: self.snapshot.consumer.is_some(),
+            is_streams: self.snapshot.protocol_type.as_deref() == Some(STREAMS_GROUP_TYPE)
+                && self.snapshot.consumer.is_some(),
+            other_kind: self
+                .snapshot
+                .protocol_type
+                .clone()
+                .filter(|kind| OTHER_KINDS.contains(&&**kind) && self.snapshot.consumer.is_none()),
+            assignor: self.snapshot.protocol.clone(),
+            generation: self.snapshot.generation,
+            target_epoch: self.snapshot.consumer.as_ref().map(|consumer| consumer.target_epoch),
+            coordinator: self.coordinator,
+            coordinator_before: self.coordinator_before,
+            partitions: names.into_iter().map(partition).collect(),
+            members,
+            rebalances: self.rebalances.iter().rev().cloned().collect(),
+            // They come from the partitions' leaders.
+            shared: Vec::new(),
+        }
+    }
+}
+
+/// The member that reads each partition.
+fn owners_of(snapshot: &GroupSnapshot) -> BTreeMap<NamedPartition, Arc<str>> {
+    let owned = snapshot.members.iter().flat_map(|member| member.owns.iter().map(move |name| (name, &member.member)));
+    owned.map(|((topic, number), member)| ((Arc::from(topic.as_str()), *number), Arc::clone(member))).collect()
+}
+
+fn to_group_member(snapshot: &MemberSnapshot) -> GroupMember {
+    let names = |partitions: &[(String, i32)]| -> Vec<PartitionName> {
+        let mut names: Vec<_> = partitions.iter().map(|(topic, number)| PartitionName::new(topic, *number)).collect();
+        names.sort();
+        names
+    };
+    let owns = names(&snapshot.owns);
+    let target = snapshot.progress.as_ref().map(|progress| names(&progress.target)).unwrap_or_default();
+    GroupMember {
+        id: Arc::clone(&snapshot.member),
+        client: Arc::clone(&snapshot.client_id),
+        instance: snapshot.instance.clone(),
+        last_request_ms: snapshot.expires_at.map(|at| at.as_millis().saturating_sub(snapshot.session_timeout_ms)),
+        session_timeout_ms: snapshot.session_timeout_ms,
+        host: Arc::clone(&snapshot.host),
+        subscribes: snapshot.subscribes.clone(),
+        rebalance_timeout_ms: snapshot.rebalance_timeout_ms,
+        epoch: snapshot.progress.as_ref().map(|progress| progress.epoch),
+        revoking: snapshot.progress.as_ref().map(|progress| names(&progress.pending_revocation)).unwrap_or_default(),
+        pending_assignment: target.into_iter().filter(|name| !owns.contains(name)).collect(),
+        owns,
+        measured: ClientMetrics::default(),
+        throttle_ms: 0,
+        tasks: snapshot.tasks.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,277 @@
+//! Tests of groups: the reports of coordinators, and the resulting views.
+
+use super::*;
+use kafkarium_engine::group::classic::Rebalance;
+use kafkarium_engine::group::record::CommittedOffset;
+use std::cell::Cell;
+
+/// Every partition ends at 100, and one broker coordinates all groups.
+struct FixedContext(Cell<Option<i32>>);
+
+impl GroupContext for FixedContext {
+    fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        Some(100)
+    }
+    fn coordinator(&self, _partition: i32) -> Option<BrokerId> {
+        self.0.get().map(BrokerId)
+    }
+}
+
+/// Every partition ends at this offset.
+struct GrowingContext(i64);
+
+impl GroupContext for GrowingContext {
+    fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        Some(self.0)
+    }
+    fn coordinator(&self, _partition: i32) -> Option<BrokerId> {
+        Some(BrokerId(1))
+    }
+}
+
+fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
+    let member = |(id, partition): &(&str, i32)| MemberSnapshot {
+        member: Arc::from(*id),
+        instance: None,
+        client_id: Arc::from("app"),
+        expires_at: Some(Instant::from_millis(11_000)),
+        host: Arc::from("/127.0.0.1"),
+        subscribes: Vec::new(),
+        rebalance_timeout_ms: 60_000,
+        session_timeout_ms: 10_000,
+        owns: vec![("orders".to_owned(), *partition)],
+        progress: None,
+        tasks: Vec::new(),
+    };
+    let committed = |offset| CommittedOffset {
+        offset,
+        leader_epoch: 0,
+        metadata: Arc::from(""),
+        committed_at_ms: 0,
+        expires_at_ms: None,
+        topic_id: kafkarium_protocol::ids::TopicId::NONE,
+    };
+    GroupSnapshot {
+        group: Arc::from(name),
+        partition: 7,
+        state,
+        state_ends_at: None,
+        consumer: None,
+        protocol_type: None,
+        protocol: Some(Arc::from("range")),
+        generation: 3,
+        leader: None,
+        members: members.iter().map(member).collect(),
+        offsets: BTreeMap::from([(Arc::from("orders"), BTreeMap::from([(0, committed(90)), (1, committed(40))]))]),
+        rebalances: Vec::new(),
+    }
+}
+
+fn request() -> GroupsRequest {
+    GroupsRequest { row_count: 10, spark_samples: 8, ..GroupsRequest::default() }
+}
+
+#[test]
+fn lag_owners_and_states_are_put_together() {
+    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m2", 1)])], None, &context);
+    groups.apply_snapshots(
+        BrokerId(1),
+        2_000,
+        &[group("a", Classic::PreparingRebalance, &[("m1", 0)])],
+        None,
+        &context,
+    );
+    let view = groups.view(&request(), &context);
+    let row = &view.rows[0];
+    assert_eq!((row.state, row.members, row.lag), (GroupState::Preparing, Some(1), Some(70)));
+    let detail = view.detail.expect("the first one");
+    assert_eq!((detail.since_ms, detail.stable_until_ms), (2_000, Some(2_000)));
+    let lags: Vec<_> = detail.partitions.iter().map(|one| (one.name.partition, one.lag(), one.owner)).collect();
+    assert_eq!(lags, [(0, Some(10), Some(0)), (1, Some(60), None)]);
+}
+
+#[test]
+fn a_snapshot_of_one_group_leaves_the_others_unchanged() {
+    let (mut groups, context) = (ObservedGroups::default(), GrowingContext(90));
+    let snapshot = ["a", "b", "c"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
+    groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
+    let names = |groups: &ObservedGroups| groups.names(9).join(" ");
+    groups.apply_snapshots(BrokerId(1), 2_000, &snapshot[1..2], Some(&[Arc::from("b")]), &context);
+    assert_eq!(names(&groups), "a b c");
+    groups.apply_snapshots(BrokerId(1), 3_000, &[], Some(&[Arc::from("b"), Arc::from("d")]), &context);
+    assert_eq!(names(&groups), "a c", "b was asked for, and is gone");
+    groups.apply_snapshots(BrokerId(1), 4_000, &snapshot[..1], None, &context);
+    assert_eq!(names(&groups), "a");
+}
+
+#[test]
+fn a_group_without_a_coordinator_is_not_known() {
+    let snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+    let lag = |state| Some(group_stats(&snapshot, state, |_, _| Some(100))?.lag);
+    assert_eq!((lag(GroupState::Stable), lag(GroupState::NoCoordinator)), (Some(Some(70)), None));
+}
+
+#[test]
+fn a_filter_and_an_order_decide_the_window() {
+    let (mut groups, context) = (ObservedGroups::default(), GrowingContext(90));
+    let snapshot = ["app-a", "app-b", "other"].map(|name| group(name, Classic::Stable, &[("m1", 0)]));
+    groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
+    groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingContext(190));
+    let names = |filter: &str, by_lag| {
+        let view = groups.view(&GroupsRequest { filter: filter.to_owned(), by_lag, ..request() }, &context);
+        let names: Vec<String> = view.rows.iter().map(|row| row.name.to_string()).collect();
+        (names.join(" "), view.total, view.known)
+    };
+    assert_eq!(names("", false), ("app-a app-b other".to_owned(), 3, 3));
+    assert_eq!(names("APP", false), ("app-a app-b".to_owned(), 2, 3), "letters of any case");
+    assert_eq!(names("!app", false), ("other".to_owned(), 1, 3));
+    assert_eq!(names("none", true), (String::new(), 0, 3));
+}
+
+#[test]
+fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
+    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &context);
+    let started = Rebalance { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
+    let mut snapshot = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
+    snapshot.rebalances.push(started.clone());
+    groups.apply_snapshots(BrokerId(1), 2_100, &[snapshot], None, &context);
+    let going_on = groups.view(&request(), &context).detail.expect("the first one");
+    assert_eq!(going_on.rebalances[0].effect, None);
+    assert!(!going_on.reads_during_rebalance, "range takes everything back first");
+    let mut snapshot = group("a", Classic::Stable, &[("m1", 0), ("m2", 1)]);
+    snapshot.rebalances.push(started);
+    groups.apply_snapshots(BrokerId(1), 2_500, &[snapshot], None, &context);
+    let after = groups.view(&request(), &context).detail.expect("the first one");
+    assert_eq!(after.rebalances[0].effect, Some(RebalanceEffect { took_ms: Some(500), moved: 1, members: 2 }));
+}
+
+#[test]
+fn how_far_behind_in_time_is_when_the_offset_was_the_end() {
+    let (mut groups, mut context) = (ObservedGroups::default(), GrowingContext(90));
+    for second in 0..10 {
+        groups.apply_snapshots(
+            BrokerId(1),
+            second * 2_000,
+            &[group("a", Classic::Stable, &[("m1", 0)])],
+            None,
+            &context,
+        );
+        context.0 += 10;
+    }
+    let detail = groups.view(&request(), &context).detail.expect("the first one");
+    let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.behind_ms)).collect();
+    assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), None)], "of the other nobody can know yet");
+    assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
+}
+
+#[test]
+fn a_member_without_commits_is_stuck_unless_it_always_waits_so_long() {
+    let standing = |commits_every: i64| {
+        let (mut groups, mut context) = (ObservedGroups::default(), GrowingContext(90));
+        let mut stood = Vec::new();
+        for slot in 0..28 {
+            let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+            let offsets = snapshot.offsets.values_mut().next().and_then(|partitions| partitions.get_mut(&0));
+            offsets.expect("it has committed").offset = 80 + slot / commits_every * commits_every * 10;
+            let at_ms = u64::try_from(slot).expect("small") * PARTITION_SAMPLE_MS;
+            groups.apply_snapshots(BrokerId(1), at_ms, &[snapshot], None, &context);
+            let view = groups.view(&request(), &context);
+            let standing = view.detail.expect("the first one").stalled_partitions(at_ms).len();
+            assert_eq!(standing > 0, view.rows[0].is_stuck, "the list says so too");
+            assert_eq!(standing > 0, groups.longest_stuck(at_ms, &context).is_some());
+            stood.push(standing);
+            context.0 += 10;
+        }
+        stood
+    };
+    assert_eq!(standing(2).iter().sum::<usize>(), 0, "it commits every few seconds");
+    let (first, later) = (standing(12)[..12].to_vec(), standing(12)[12..].to_vec());
+    assert_eq!((first[3], first[11]), (0, 1), "nothing for {} s", 11 * PARTITION_SAMPLE_MS / 1_000);
+    assert_eq!(later.iter().sum::<usize>(), 0, "it always takes so long");
+    assert_eq!(standing(100).last(), Some(&1));
+}
+
+/// An attached cluster that is asked for the offsets of groups from time to time.
+struct PolledContext {
+    end: i64,
+    reported_ms: u64,
+}
+
+impl GroupContext for PolledContext {
+    fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
+        Some(self.end)
+    }
+    fn coordinator(&self, _partition: i32) -> Option<BrokerId> {
+        Some(BrokerId(1))
+    }
+    fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
+        Some(self.reported_ms)
+    }
+}
+
+#[test]
+fn a_group_that_is_not_polled_is_not_reported_as_stuck() {
+    // Its partition grows by ten records a second. Returns the seconds in which it is reported as stuck.
+    let stuck_seconds = |commits: bool, is_polled: fn(u64) -> bool| {
+        let (mut groups, mut context, mut committed) =
+            (ObservedGroups::default(), PolledContext { end: 90, reported_ms: 0 }, 90);
+        let mut stuck_seconds = Vec::new();
+        for second in 0..60 {
+            if is_polled(second) {
+                context.reported_ms = second * 1_000;
+                committed = if commits { context.end } else { committed };
+            }
+            let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+            let offsets = snapshot.offsets.values_mut().next().expect("it has committed");
+            offsets.retain(|partition, _| *partition == 0);
+            offsets.values_mut().for_each(|one| one.offset = committed);
+            groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
+            let row = &groups.view(&request(), &context).rows[0];
+            assert!(!commits || row.lag == Some(0), "its lag is that of when it was told: {:?}", row.lag);
+            stuck_seconds.extend(row.is_stuck.then_some(second));
+            context.end += 10;
+        }
+        stuck_seconds
+    };
+    assert_eq!(stuck_seconds(true, |second| !(5..=40).contains(&second)), [0_u64; 0], "it commits all the time");
+    let stuck = stuck_seconds(false, |second| second < 30);
+    assert!(stuck.len() > 10 && stuck.last() == Some(&39), "after ten seconds nobody knows any more: {stuck:?}");
+}
+
+#[test]
+fn a_gap_in_polling_does_not_count_as_a_stall() {
+    let (mut groups, mut context) = (ObservedGroups::default(), PolledContext { end: 90, reported_ms: 0 });
+    for second in 0..60 {
+        // It commits every five seconds, as most groups do.
+        let reported_s = if (10..46).contains(&second) { 9 } else { second };
+        context.reported_ms = reported_s * 1_000;
+        let mut snapshot = group("a", Classic::Stable, &[("m1", 0)]);
+        let offsets = snapshot.offsets.values_mut().next().expect("it has committed");
+        offsets.retain(|partition, _| *partition == 0);
+        offsets.values_mut().for_each(|one| one.offset = 90 + i64::try_from(reported_s).expect("small") / 5 * 50);
+        groups.apply_snapshots(BrokerId(1), second * 1_000, &[snapshot], None, &context);
+        let detail = groups.view(&request(), &context).detail.expect("the first one");
+        assert!(detail.partitions[0].stalled_ms < STUCK_AFTER_MS, "in second {second}: {:?}", detail.partitions[0]);
+        context.end += 10;
+    }
+}
+
+#[test]
+fn a_group_outlives_its_coordinator_until_another_reports_it() {
+    let (mut groups, context) = (ObservedGroups::default(), FixedContext(Cell::new(Some(1))));
+    let snapshot = [group("a", Classic::Stable, &[("m1", 0)])];
+    groups.apply_snapshots(BrokerId(1), 1_000, &snapshot, None, &context);
+    context.0.set(None);
+    assert_eq!(groups.view(&request(), &context).rows[0].state, GroupState::NoCoordinator);
+    context.0.set(Some(2));
+    groups.apply_snapshots(BrokerId(1), 2_000, &[], None, &context);
+    groups.apply_snapshots(BrokerId(2), 2_000, &snapshot, None, &context);
+    let detail = groups.view(&request(), &context).detail.expect("still there");
+    assert_eq!((detail.coordinator, detail.coordinator_before), (BrokerId(2), Some(BrokerId(1))));
+    assert_eq!(detail.rebalances[0].cause, "coordinator moved 1 → 2");
+    assert_eq!(detail.rebalances[0].effect.and_then(|effect| effect.took_ms), Some(1_000));
+    groups.apply_snapshots(BrokerId(2), 3_000, &[], None, &context);
+    assert_eq!(groups.view(&request(), &context).total, 0, "its coordinator, in office, no longer tells of it");
+}

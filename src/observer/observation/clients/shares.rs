@@ -1,0 +1,170 @@
+//! The states of the records of share groups, as the partition leaders report them.
+//!
+//! Invariant: only reports of the current leader are used.
+
+use super::super::partition::{BrokerLiveness, ObservedPartition};
+use super::super::{ObservedPartitions, Observer};
+use super::coordinators::CoordinatorSnapshots;
+use crate::view::{GroupPartition, GroupsView, PartitionName, SharePartitionView};
+use kafkarium_command::predicate::ShareGroupStats;
+use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, ShareRecordRange, ShareRecordState};
+
+impl Observer {
+    /// Adds the records of share groups to the groups in view.
+    pub(super) fn fill_share_partitions(&self, view: &mut GroupsView) {
+        if self.coordinated.shares.values().all(|known| known.is_empty()) {
+            return;
+        }
+        let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share()) else { return };
+        detail.shared = share_partitions(&self.coordinated, &self.partitions, &self.liveness, &detail.name);
+        for one in &detail.shared {
+            // It may have no reader at the moment.
+            if !detail.partitions.iter().any(|partition| partition.name == one.name) {
+                detail.partitions.push(empty_partition(one.name.clone()));
+            }
+        }
+        detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
+    }
+
+    /// The facts about a share group for predicates; `None` if no leader reports it.
+    pub(in super::super) fn share_group_stats(&self, group: &str) -> Option<ShareGroupStats> {
+        sum_share_stats(&share_partitions(&self.coordinated, &self.partitions, &self.liveness, group))
+    }
+}
+
+/// The partitions that a share group reads, by name.
+fn share_partitions(
+    coordinated: &CoordinatorSnapshots,
+    partitions: &ObservedPartitions,
+    liveness: &BrokerLiveness,
+    group: &str,
+) -> Vec<SharePartitionView> {
+    let reports = leader_reports(coordinated, partitions, liveness, group);
+    let mut all: Vec<_> =
+        reports.map(|(one, of)| to_share_partition(one, of.name.clone(), of.high_watermark)).collect();
+    all.sort_by(|left, right| left.name.cmp(&right.name));
+    all
+}
+
+/// The lag of a share group in records; `None` if no leader reports it.
+pub(in super::super) fn share_group_lag(
+    coordinated: &CoordinatorSnapshots,
+    partitions: &ObservedPartitions,
+    liveness: &BrokerLiveness,
+    group: &str,
+) -> Option<u64> {
+    let unfinished_records =
+        |(one, of): (&SharePartitionSnapshot, &ObservedPartition)| unfinished_records(one, of.high_watermark);
+    leader_reports(coordinated, partitions, liveness, group).map(unfinished_records).reduce(|sum, more| sum + more)
+}
+
+/// The reports of the current leaders about a share group.
+fn leader_reports<'a>(
+    coordinated: &'a CoordinatorSnapshots,
+    partitions: &'a ObservedPartitions,
+    liveness: &'a BrokerLiveness,
+    group: &'a str,
+) -> impl Iterator<Item = (&'a SharePartitionSnapshot, &'a ObservedPartition)> {
+    let all = coordinated.shares.iter().flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
+    all.filter(move |(_, one)| *one.group == *group).filter_map(move |(broker, one)| {
+        let partition = partitions.get(one.partition)?;
+        (partition.leader(liveness) == Some(broker)).then_some((one, partition))
+    })
+}
+
+fn empty_partition(name: PartitionName) -> GroupPartition {
+    let (committed, end, owner, behind_ms) = (None, None, None, None);
+    let (follower, lag_history) = (None, Vec::new());
+    GroupPartition { name, committed, end, owner, follower, behind_ms, stalled_ms: 0, lag_history }
+}
+
+/// The number of records in each state over all partitions; `None` if none is known.
+pub fn sum_share_stats(partitions: &[SharePartitionView]) -> Option<ShareGroupStats> {
+    let sum =
+        |of: fn(&SharePartitionView) -> u64| i64::try_from(partitions.iter().map(of).sum::<u64>()).unwrap_or(i64::MAX);
+    (!partitions.is_empty()).then(|| ShareGroupStats {
+        available: sum(|one| one.available),
+        acquired: sum(|one| one.acquired),
+        acknowledged: sum(|one| one.acknowledged),
+        archived: sum(|one| one.archived),
+    })
+}
+
+/// The offset after the last record, as the leader or the partition's high watermark reports it.
+fn end_of(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> i64 {
+    high_watermark.unwrap_or(snapshot.end).max(snapshot.end)
+}
+
+/// The records that are available or acquired.
+fn unfinished_records(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> u64 {
+    let is_done =
+        |of: &&ShareRecordRange| matches!(of.state, ShareRecordState::Acknowledged | ShareRecordState::Archived);
+    let done: i64 = snapshot.ranges.iter().filter(is_done).map(|of| of.last + 1 - of.first).sum();
+    u64::try_from(end_of(snapshot, high_watermark) - snapshot.start - done).unwrap_or(0)
+}
+
+/// A partition as its leader reports it.
+pub fn to_share_partition(
+    snapshot: &SharePartitionSnapshot,
+    name: PartitionName,
+    high_watermark: Option<i64>,
+) -> SharePartitionView {
+    let end = end_of(snapshot, high_watermark);
+    let mut ranges = snapshot.ranges.clone();
+    let next = ranges.last().map_or(snapshot.start, |of| of.last + 1);
+    if next < end {
+        // These records were not delivered yet.
+        let (state, deliveries, member, until) = (ShareRecordState::Available, 0, None, None);
+        ranges.push(ShareRecordRange { first: next, last: end - 1, state, deliveries, member, until });
+    }
+    let count = |state: ShareRecordState| {
+        let of_state = ranges.iter().filter(|of| of.state == state);
+        of_state.map(|of| u64::try_from(of.last + 1 - of.first).unwrap_or(0)).sum()
+    };
+    SharePartitionView {
+        name,
+        start: snapshot.start,
+        end,
+        available: count(ShareRecordState::Available),
+        acquired: count(ShareRecordState::Acquired),
+        acknowledged: snapshot.acknowledged,
+        archived: snapshot.archived,
+        delivery_limit: snapshot.delivery_limit,
+        ranges,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::ids::{PartitionId, TopicId};
+    use std::sync::Arc;
+
+    #[test]
+    fn undelivered_records_are_available() {
+        let range =
+            |first, last, state| ShareRecordRange { first, last, state, deliveries: 1, member: None, until: None };
+        let snapshot = SharePartitionSnapshot {
+            group: Arc::from("billing"),
+            partition: PartitionId::new(TopicId(uuid::Uuid::nil()), 0),
+            start: 10,
+            end: 20,
+            acknowledged: 105,
+            archived: 2,
+            delivery_limit: 5,
+            ranges: vec![
+                range(10, 11, ShareRecordState::Acquired),
+                range(12, 16, ShareRecordState::Acknowledged),
+                range(17, 17, ShareRecordState::Archived),
+                range(18, 19, ShareRecordState::Available),
+            ],
+        };
+        let one = to_share_partition(&snapshot, PartitionName::new("orders", 0), Some(25));
+        assert_eq!((one.available, one.acquired, one.acknowledged, one.archived), (7, 2, 105, 2));
+        let last = one.ranges.last().map(|of| (of.first, of.last, of.state));
+        assert_eq!(last, Some((20, 24, ShareRecordState::Available)));
+        let behind = to_share_partition(&snapshot, PartitionName::new("orders", 0), None);
+        assert_eq!((behind.end, behind.available), (20, 2));
+        assert_eq!((unfinished_records(&snapshot, Some(25)), unfinished_records(&snapshot, None)), (9, 4));
+    }
+}

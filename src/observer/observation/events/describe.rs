@@ -1,0 +1,408 @@
+//! Turns the events of the engine and the host into events with a line of text.
+//!
+//! Invariants: every event is linked to its cause, also if it has no line. The last event of a partition is also stored
+//! with the partition, so its reason outlives the ring buffer.
+//!
+//! Not here: the ring buffer (`event_ring`).
+
+use super::super::explain::group_digits;
+use super::super::partition::{EventRef, Liveness, liveness_of};
+use super::super::{LedgerReport, Observer};
+use super::event_ring::NewClusterEvent;
+use crate::view::{BrokerState, EventKind as Shown, PartitionName, with_short_ids};
+use kafkarium_command::access::AclResource;
+use kafkarium_command::values::join_ids;
+use kafkarium_engine::log::CleanerStats;
+use kafkarium_engine::observe::{ElectionReason, Event, EventId, EventKind, GroupEvent, QuorumRole, TruncationReason};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+
+/// The fact for the state of a broker's process; `None` if another event describes it better.
+pub(in super::super) fn describe_process_state(broker: BrokerId, state: &BrokerState) -> Option<(Shown, String)> {
+    Some(match state {
+        BrokerState::Killed => (Shown::BrokerDied, format!("kill −9 broker {broker}")),
+        BrokerState::PowerLost => (Shown::BrokerDied, format!("broker {broker} lost power")),
+        BrokerState::Crashed { message } => (Shown::BrokerDied, format!("broker {broker} crashed: {message}")),
+        BrokerState::Silent { reason } => (Shown::BrokerDied, format!("broker {broker} does not answer: {reason}")),
+        BrokerState::Stopped => (Shown::BrokerStopped, format!("broker {broker} stopped")),
+        BrokerState::Suspended => (Shown::Suspended, format!("broker {broker} suspended")),
+        BrokerState::Starting => (Shown::BrokerStarting, format!("broker {broker} starts")),
+        BrokerState::Stopping => (Shown::BrokerStopped, format!("broker {broker} hands over to stop")),
+        // A resumed broker just continues. A start is complete when the controller unfences the broker.
+        BrokerState::Running | BrokerState::Fenced => return None,
+    })
+}
+
+/// A list of brokers: `2,5`, or `none`.
+fn format_ids(brokers: &[BrokerId]) -> String {
+    if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
+}
+
+fn plural(count: i64, what: &str) -> String {
+    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
+}
+
+/// A range of offsets, as far as its end is known.
+fn format_offsets(from: i64, until: Option<i64>) -> String {
+    match until {
+        Some(until) if until - from == 1 => format!("offset {from}"),
+        Some(until) => format!("offsets {from} to {}", until - 1),
+        None => format!("offsets from {from} on"),
+    }
+}
+
+/// Part of the text about a client without authorization.
+pub(in super::super) const NO_RIGHT: &str = "has no right to";
+
+/// The kind, text and subject of a fact.
+struct EventText {
+    kind: Shown,
+    text: String,
+    with_broker: Option<BrokerId>,
+    partition: Option<(PartitionId, PartitionName)>,
+    is_ongoing: bool,
+}
+
+impl EventText {
+    fn new(kind: Shown, text: String) -> EventText {
+        EventText { kind, text, with_broker: None, partition: None, is_ongoing: false }
+    }
+
+    fn with_broker(self, broker: BrokerId) -> EventText {
+        EventText { with_broker: Some(broker), ..self }
+    }
+}
+
+impl Observer {
+    /// Takes in an event of a broker. Only events without a fact may be missing; for others, call [`Observer::record_event_gap`].
+    pub fn apply_event(&mut self, event: &Event) {
+        let at_ms = event.at.as_millis();
+        if !self.is_attached {
+            let checked = self.rules.check_event(event);
+            self.record_rule_result(checked);
+        }
+        let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
+        let line = match &event.kind {
+            EventKind::Appended { .. } | EventKind::HighWatermark { .. } | EventKind::MetadataCommitted { .. } => {
+                self.progress += 1;
+                return;
+            }
+            EventKind::LeaderElected { partition, leader, leader_epoch, reason } => {
+                let payload = EventRef { at_ms, event: event.id };
+                self.on_leader_elected(payload, *partition, *leader, *leader_epoch, *reason)
+            }
+            EventKind::IsrChanged { partition, isr, elr: _, shrunk } => {
+                self.on_isr_changed(EventRef { at_ms, event: event.id }, *partition, isr, *shrunk)
+            }
+            EventKind::BecameLeader { partition, leader_epoch, log_end, .. } => {
+                self.update_partition(*partition, |partition| {
+                    partition.epoch_start = Some((*leader_epoch, *log_end));
+                    Some(())
+                });
+                None
+            }
+            EventKind::Truncated { partition, from, to, reason } => {
+                self.xray.record_truncation(event.id.broker, *partition, *from, *to, at_ms);
+                // Other replicas have the records after a damaged range.
+                let is_repair = *reason == TruncationReason::Damaged;
+                if is_repair { None } else { self.on_truncated(event.id.broker, *partition, from - to) }
+            }
+            EventKind::LogDamaged { .. } | EventKind::LogRepaired { .. } | EventKind::LeadsWithLoss { .. } => {
+                self.on_log_damage(event)
+            }
+            EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
+                let (with_broker, name) = (event.id.broker, &partition.name);
+                let text = format!("{name} moved from log directory {from} to {to} on broker {with_broker}");
+                EventText { partition: Some((partition.id, name.clone())), ..EventText::new(Shown::TopicChanged, text) }
+            }),
+            EventKind::LogCleaned { partition, stats, .. } => {
+                self.describe_compaction(event.id.broker, *partition, stats)
+            }
+            EventKind::ReassignmentDone { partition, replicas } => self.partitions.get(*partition).map(|partition| {
+                let text = format!("{} moved to {}", partition.name, format_ids(replicas));
+                EventText {
+                    partition: Some((partition.id, partition.name.clone())),
+                    ..EventText::new(Shown::TopicChanged, text)
+                }
+            }),
+            EventKind::Group(payload) => self.on_group_event(event.id, payload),
+            EventKind::QuorumRole { from, to, epoch, .. } => {
+                self.quorum.on_role_change(event.id, at_ms, *from, *to, *epoch);
+                self.on_broker_event(event.id, at_ms, &event.kind)
+            }
+            EventKind::AuthenticationFailed { host, user, error, .. } => {
+                let client = user.clone().unwrap_or_else(|| format!("a client at {host}"));
+                let text = format!("{client} cannot log in: {error}");
+                // Clients retry many times a second, which would push other facts out of the timeline.
+                let is_repeated =
+                    self.events.since(Shown::Access, at_ms.saturating_sub(60_000)).any(|entry| entry.text() == text);
+                (!is_repeated).then(|| EventText::new(Shown::Access, text).with_broker(event.id.broker))
+            }
+            kind => self.on_broker_event(event.id, at_ms, kind),
+        };
+        let Some(EventText { kind, text, with_broker, partition, is_ongoing }) = line else {
+            self.events.link_cause(event.id, cause);
+            return;
+        };
+        self.events.add(NewClusterEvent {
+            event: event.id,
+            cause,
+            at_ms,
+            kind,
+            text,
+            broker: with_broker,
+            partition,
+            is_ongoing,
+        });
+        self.events.log.annotate_last(&event.kind);
+    }
+
+    /// The line for records that a disk has lost, or that the broker has again.
+    fn on_log_damage(&mut self, event: &Event) -> Option<EventText> {
+        match &event.kind {
+            EventKind::LogDamaged { partition, from, until, is_certain, reason } => {
+                self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, false);
+                let lacks = if *is_certain { "lacks" } else { "may lack" };
+                let text = format!("{lacks} {}: {reason}", format_offsets(*from, *until));
+                Some(self.describe_damage(event.id.broker, *partition, Shown::DiskFault, &text))
+            }
+            EventKind::LogRepaired { partition } => {
+                self.clear_disk_loss(event.id.broker, *partition);
+                Some(self.describe_damage(
+                    event.id.broker,
+                    *partition,
+                    Shown::TopicChanged,
+                    "has all of its records again",
+                ))
+            }
+            EventKind::LeadsWithLoss { partition, from, until, is_certain } => {
+                self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, true);
+                let are = if *is_certain { "are" } else { "may be" };
+                let text = format!(
+                    "leads with what is left, no other replica is complete: {} {are} lost",
+                    format_offsets(*from, *until)
+                );
+                Some(self.describe_damage(event.id.broker, *partition, Shown::RecordsLost, &text))
+            }
+            _ => None,
+        }
+    }
+
+    /// A line about a replica that has lost records.
+    fn describe_damage(&self, broker: BrokerId, id: PartitionId, kind: Shown, what: &str) -> EventText {
+        let partition = self.partitions.get(id).map(|partition| (partition.id, partition.name.clone()));
+        let name = match &partition {
+            Some((_, name)) => name.to_string(),
+            None if id == PartitionId::METADATA => "the metadata log".to_owned(),
+            None => "a partition".to_owned(),
+        };
+        EventText { partition, ..EventText::new(kind, format!("{name} on {broker} {what}")) }.with_broker(broker)
+    }
+
+    fn describe_compaction(&self, broker: BrokerId, partition: PartitionId, done: &CleanerStats) -> Option<EventText> {
+        let partition = self.partitions.get(partition)?;
+        let number = |count: u64| i64::try_from(count).map_or_else(|_| count.to_string(), group_digits);
+        let (before, after) = (number(done.records_before), number(done.records_after));
+        let text = format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
+        let about = Some((partition.id, partition.name.clone()));
+        Some(EventText { partition: about, ..EventText::new(Shown::TopicChanged, text) }.with_broker(broker))
+    }
+
+    fn on_group_event(&mut self, event: EventId, change: &GroupEvent) -> Option<EventText> {
+        Some(match change {
+            GroupEvent::Rebalancing { group, cause, .. } => {
+                self.groups.record_rebalance_event(group, event);
+                EventText::new(Shown::GroupRebalances, format!("{group} rebalances: {}", with_short_ids(cause)))
+            }
+            GroupEvent::Stable { group, generation, members } => {
+                let members = plural(i64::try_from(*members).unwrap_or(i64::MAX), "member");
+                EventText::new(Shown::GroupStable, format!("{group} is stable, generation {generation}, {members}"))
+            }
+            GroupEvent::CoordinatorLoaded { .. }
+            | GroupEvent::CoordinatorUnloaded { .. }
+            | GroupEvent::Empty { .. }
+            | GroupEvent::Deleted { .. } => return None,
+        })
+    }
+
+    fn on_broker_event(&mut self, event: EventId, at_ms: u64, kind: &EventKind) -> Option<EventText> {
+        let reporter = event.broker;
+        Some(match kind {
+            EventKind::BrokerFenced { broker: id } => {
+                if let Some(broker) = self.brokers.get_mut(id) {
+                    (broker.fenced_at_ms, broker.fencing) = (Some(at_ms), Some(event));
+                }
+                EventText::new(Shown::Fenced, format!("fenced {id}")).with_broker(*id)
+            }
+            EventKind::BrokerUnfenced { broker } => {
+                if let Some(known) = self.brokers.get_mut(broker) {
+                    (known.fenced_at_ms, known.fencing) = (None, None);
+                }
+                EventText::new(Shown::BrokerUp, format!("broker {broker} is up")).with_broker(*broker)
+            }
+            EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => {
+                let text = format!("{reporter} is the controller, epoch {epoch}");
+                EventText::new(Shown::ControllerElected, text).with_broker(reporter)
+            }
+            EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => {
+                EventText::new(Shown::CandidateStands, format!("{reporter} is a candidate in epoch {epoch}"))
+                    .with_broker(reporter)
+            }
+            // Each broker reports it when it reads the record in its log.
+            EventKind::VotersChanged { voters } => {
+                if !self.quorum.update_voters(voters) {
+                    return None;
+                }
+                EventText::new(Shown::ConfigChanged, format!("the quorum's voters are {}", format_ids(voters)))
+            }
+            EventKind::TopicCreated { topic, partitions, .. } => {
+                let text = format!("topic {topic} created, {}", plural(i64::from(*partitions), "partition"));
+                EventText::new(Shown::TopicChanged, text)
+            }
+            EventKind::TopicDeleted { topic } => EventText::new(Shown::TopicChanged, format!("topic {topic} deleted")),
+            EventKind::ClientThrottled { user, client_id, quota, limit, .. } => {
+                let client = match (&**client_id, &**user) {
+                    ("", user) => format!("user {user}"),
+                    (client_id, "ANONYMOUS") => client_id.to_owned(),
+                    (client_id, user) => format!("{client_id} of user {user}"),
+                };
+                let text = format!("{client} is throttled, {} is {limit}", quota.name());
+                EventText::new(Shown::Throttled, text).with_broker(reporter)
+            }
+            EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
+                let on = AclResource { kind: *resource, name: name.clone() };
+                let (user, right) = (principal.trim_start_matches("User:"), operation.name());
+                let advice = if *is_denied {
+                    "an ACL denies it".to_owned()
+                } else {
+                    format!("acl add {user} {right} {on} allows it")
+                };
+                EventText::new(Shown::Access, format!("{user} {NO_RIGHT} {right} {on}: {advice}")).with_broker(reporter)
+            }
+            EventKind::StorageFailed { reason } => {
+                EventText::new(Shown::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
+                    .with_broker(reporter)
+            }
+            EventKind::StoreDamaged { everything, reason: why } => {
+                let what = if *everything { "nothing on it can be read" } else { "votes and settings may be old" };
+                EventText::new(Shown::DiskFault, format!("broker {reporter}'s disk is damaged, {what}: {why}"))
+                    .with_broker(reporter)
+            }
+            _ => return None,
+        })
+    }
+
+    /// The cause of an event that names none: the host's action on the broker. A session expires because the broker is silent, and only
+    /// the host knows why it is.
+    fn infer_cause(&self, kind: &EventKind) -> Option<EventId> {
+        match kind {
+            EventKind::BrokerFenced { broker } => {
+                let known = self.brokers.get(broker)?;
+                match liveness_of(&self.liveness, *broker) {
+                    Liveness::Up { .. } => self.events.ongoing_fault_of(*broker).map(|entry| entry.event),
+                    _ => known.state_event,
+                }
+            }
+            EventKind::BrokerUnfenced { broker } => self.brokers.get(broker)?.state_event,
+            EventKind::QuorumRole { to: QuorumRole::Leader | QuorumRole::Candidate, .. } => self.controller_lost,
+            _ => None,
+        }
+    }
+
+    fn on_leader_elected(
+        &mut self,
+        mark: EventRef,
+        id: PartitionId,
+        leader: Option<BrokerId>,
+        epoch: i32,
+        reason: ElectionReason,
+    ) -> Option<EventText> {
+        if reason == ElectionReason::Created {
+            return None;
+        }
+        let deposed = self.update_partition(id, |partition| {
+            partition.election = Some((mark, reason));
+            Some(partition.set_leader(mark.at_ms, leader, epoch))
+        })?;
+        self.record_leader_change(deposed, mark.at_ms);
+        if matches!(reason, ElectionReason::Unclean | ElectionReason::LastKnownLeader) {
+            let losses = self.brokers.values_mut().filter_map(|broker| broker.outage.as_mut());
+            losses.for_each(|loss| loss.was_unclean = true);
+        }
+        self.ahead.insert(id, self.moment.at_ms);
+        let name = self.partitions.get(id)?.name.clone();
+        let line = match leader {
+            Some(leader) => {
+                self.events.end_for_partition(Shown::LeaderLost, id, mark.at_ms);
+                let how = match reason {
+                    ElectionReason::Unclean => ", elected out of sync: records may be lost",
+                    ElectionReason::EligibleLeaderReplica => ", from the ELR",
+                    ElectionReason::Preferred => ", its preferred replica",
+                    _ => "",
+                };
+                EventText::new(Shown::LeaderElected, format!("{name} led by {leader}, epoch {epoch}{how}"))
+                    .with_broker(leader)
+            }
+            None => {
+                let text = format!("{name} has no leader: no replica is eligible");
+                EventText { is_ongoing: true, ..EventText::new(Shown::LeaderLost, text) }
+            }
+        };
+        Some(EventText { partition: Some((id, name)), ..line })
+    }
+
+    fn on_isr_changed(&mut self, mark: EventRef, id: PartitionId, isr: &[BrokerId], shrunk: bool) -> Option<EventText> {
+        let before = self.update_partition(id, |partition| {
+            partition.isr_change = Some(mark);
+            Some(std::mem::replace(&mut partition.last_event_isr, isr.to_vec()))
+        })?;
+        let name = self.partitions.get(id)?.name.clone();
+        let kind = if shrunk { Shown::IsrShrunk } else { Shown::IsrExpanded };
+        let text = format!("{name} ISR {} → {}", format_ids(&before), format_ids(isr));
+        let changed = if shrunk {
+            before.iter().find(|broker| !isr.contains(broker))
+        } else {
+            isr.iter().find(|broker| !before.contains(broker))
+        };
+        Some(EventText { with_broker: changed.copied(), partition: Some((id, name)), ..EventText::new(kind, text) })
+    }
+
+    fn on_truncated(&mut self, broker: BrokerId, id: PartitionId, records: i64) -> Option<EventText> {
+        let name = self.partitions.get(id)?.name.clone();
+        if records <= 0 {
+            return None;
+        }
+        if let Some(broker) = self.brokers.get_mut(&broker) {
+            broker.truncated_records += u64::try_from(records).unwrap_or(0);
+        }
+        let text = format!("{name} on {broker} truncated {} that no other replica had", plural(records, "record"));
+        Some(EventText { partition: Some((id, name)), ..EventText::new(Shown::Truncated, text).with_broker(broker) })
+    }
+
+    /// Adds a fact for the acknowledged records that the ledger has found lost.
+    pub(in super::super) fn on_records_lost(&mut self, report: Option<&LedgerReport>) {
+        let Some(loss) = report.and_then(|report| report.lost.as_ref()) else { return };
+        let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
+        let named = partition.map(|partition| (partition.id, partition.name.clone()));
+        let cause = partition.and_then(|partition| partition.election).map(|(mark, _)| mark.event);
+        let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
+        let text = format!(
+            "{} lost in {}, offsets {} to {}",
+            plural(count, "acknowledged record"),
+            loss.partition,
+            loss.first_offset,
+            loss.last_offset
+        );
+        let (event, at_ms) = (self.events.next_host_event(), self.moment.at_ms);
+        let kind = Shown::RecordsLost;
+        self.events.add(NewClusterEvent {
+            event,
+            cause,
+            at_ms,
+            kind,
+            text,
+            broker: None,
+            partition: named,
+            is_ongoing: false,
+        });
+    }
+}

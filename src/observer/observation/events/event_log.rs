@@ -1,0 +1,87 @@
+//! Every single event with its topic, partition or group, for queries by these. The timeline combines similar events.
+//!
+//! Invariant: at most [`CAPACITY`] are kept; the oldest are dropped first.
+//!
+//! Not here: causes and durations (`event_ring`).
+
+use super::super::Observer;
+use super::event_ring::NewClusterEvent;
+use crate::view::{EventKind as Shown, PartitionName, wall_at};
+use kafkarium_engine::observe::{EventKind, GroupEvent};
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::VecDeque;
+
+/// How many events are kept.
+const CAPACITY: usize = 10_000;
+
+#[derive(Debug, Clone)]
+struct EventLogEntry {
+    at_ms: u64,
+    kind: Shown,
+    text: String,
+    broker: Option<BrokerId>,
+    partition: Option<PartitionName>,
+    /// The topic, if it is about all partitions.
+    topic: Option<String>,
+    group: Option<String>,
+}
+
+/// The latest events, one entry each, with their topic, partition or group.
+#[derive(Debug, Clone, Default)]
+pub(in super::super) struct EventLog(VecDeque<EventLogEntry>);
+
+impl EventLog {
+    pub(in super::super) fn add(&mut self, new: &NewClusterEvent) {
+        if self.0.len() == CAPACITY {
+            self.0.pop_front();
+        }
+        self.0.push_back(EventLogEntry {
+            at_ms: new.at_ms,
+            kind: new.kind,
+            text: new.text.clone(),
+            broker: new.broker,
+            partition: new.partition.as_ref().map(|(_, name)| name.clone()),
+            topic: None,
+            group: None,
+        });
+    }
+
+    /// Adds the topic or group of this event to the last entry, which was made from it.
+    pub(in super::super) fn annotate_last(&mut self, event: &EventKind) {
+        let Some(last) = self.0.back_mut() else { return };
+        match event {
+            EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic } => {
+                last.topic = Some(topic.clone());
+            }
+            EventKind::Group(GroupEvent::Rebalancing { group, .. } | GroupEvent::Stable { group, .. }) => {
+                last.group = Some(group.clone());
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Observer {
+    /// The events that are kept, oldest first, as objects with `timestamp` in milliseconds since 1970 UTC, `kind`, `topic`, `partition`, `broker`,
+    /// `consumer_group` and `text`.
+    pub fn event_log_json(&self) -> Vec<Value> {
+        let now = (self.moment.at_ms, self.moment.wall_ms);
+        let mut entries: Vec<&EventLogEntry> = self.events.log.0.iter().collect();
+        // Events of the host arrive at once, and those of brokers a little later.
+        entries.sort_by_key(|entry| entry.at_ms);
+        let row = |entry: &&EventLogEntry| {
+            let of_partition = entry.partition.as_ref().map(|name| &*name.topic);
+            json!({
+                "timestamp": wall_at(now, entry.at_ms),
+                "kind": entry.kind.name(),
+                "topic": entry.topic.as_deref().or(of_partition),
+                "partition": entry.partition.as_ref().map(|name| name.partition),
+                "broker": entry.broker.map(|broker| broker.0),
+                "consumer_group": entry.group,
+                "text": entry.text,
+            })
+        };
+        entries.iter().map(row).collect()
+    }
+}

@@ -1,0 +1,532 @@
+//! The ring buffer of events, with their causes and durations.
+//!
+//! Invariants: at most [`EVENTS_MAX`] events and [`LINKS_MAX`] links to causes are kept; the oldest are dropped first.
+//! Similar events with the same cause and time are one event with a count, so the death of a broker with a thousand
+//! partitions is a handful of events. All decisions of one step of the controller have one cause, in any order. The id
+//! of an event does not change.
+//!
+//! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
+
+use super::event_log::EventLog;
+use crate::view::{EventKind, PartitionName, Timeline, TimelineEvent};
+use kafkarium_engine::observe::EventId;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
+
+/// The maximum number of facts that are kept.
+pub(in super::super) const EVENTS_MAX: usize = 4_096;
+/// The maximum number of events whose cause is kept, with or without a fact.
+const LINKS_MAX: usize = 65_536;
+/// The maximum number of facts in a timeline.
+const TIMELINE_MAX: usize = 200;
+/// The approximate size in memory of a lasting fact's entry.
+const OPEN_BYTES: usize = 48;
+/// Similar facts within this time are combined, in milliseconds.
+const MERGE_WINDOW_MS: u64 = 300;
+
+/// A cluster event with a line of text, its cause and its duration.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in super::super) struct ClusterEvent {
+    /// Its number, from 1.
+    pub(in super::super) id: u64,
+    pub(in super::super) event: EventId,
+    pub(in super::super) cause: Option<EventId>,
+    pub(in super::super) at_ms: u64,
+    /// Only in an attached cluster: it happened after this time.
+    pub(in super::super) since_ms: Option<u64>,
+    pub(in super::super) until_ms: Option<u64>,
+    /// How many of the combined facts still last; 0 for a fact without duration.
+    open: u32,
+    pub(in super::super) kind: EventKind,
+    /// The text of the first one.
+    text: String,
+    pub(in super::super) broker: Option<BrokerId>,
+    /// The brokers at the ends of the links it is about.
+    pub(in super::super) ends: Vec<BrokerId>,
+    pub(in super::super) partition: Option<PartitionName>,
+    /// How many similar facts it combines.
+    pub(in super::super) count: u32,
+}
+
+/// A cluster event before it is added to the ring.
+#[derive(Debug, Clone)]
+pub(in super::super) struct NewClusterEvent {
+    pub(in super::super) event: EventId,
+    pub(in super::super) cause: Option<EventId>,
+    pub(in super::super) at_ms: u64,
+    pub(in super::super) kind: EventKind,
+    pub(in super::super) text: String,
+    pub(in super::super) broker: Option<BrokerId>,
+    pub(in super::super) partition: Option<(PartitionId, PartitionName)>,
+    /// It lasts until it is closed.
+    pub(in super::super) is_ongoing: bool,
+}
+
+impl ClusterEvent {
+    /// In one line.
+    pub(in super::super) fn text(&self) -> String {
+        let n = self.count;
+        match self.kind {
+            _ if n == 1 => self.text.clone(),
+            EventKind::LeaderElected => format!("{n} partitions have new leaders"),
+            EventKind::LeaderLost => format!("{n} partitions have no leader"),
+            EventKind::IsrShrunk => format!("ISR of {n} partitions shrank"),
+            EventKind::IsrExpanded => format!("ISR of {n} partitions grew"),
+            EventKind::HighWatermarkStalled => format!("{n} high watermarks stalled"),
+            EventKind::Truncated => match self.broker {
+                Some(broker) => format!("broker {broker} truncated {n} logs to match their leaders"),
+                None => format!("{n} logs were truncated to match their leaders"),
+            },
+            EventKind::TopicChanged if n == 2 => format!("{} and one more change of topics", self.text),
+            EventKind::TopicChanged => format!("{} and {} more changes of topics", self.text, n - 1),
+            _ => format!("{} ×{n}", self.text),
+        }
+    }
+
+    /// Whether it still lasted at a time.
+    pub(in super::super) fn is_ongoing_at(&self, now_ms: u64) -> bool {
+        self.open > 0 || self.until_ms.is_some_and(|until| until > now_ms)
+    }
+
+    /// The fact as it was at a time.
+    fn to_timeline_event(&self, now_ms: u64) -> TimelineEvent {
+        TimelineEvent {
+            id: self.id,
+            at_ms: self.at_ms,
+            since_ms: self.since_ms,
+            until_ms: self.until_ms.filter(|until| *until <= now_ms),
+            ongoing: self.is_ongoing_at(now_ms),
+            kind: self.kind,
+            text: self.text(),
+            broker: self.broker,
+            partition: self.partition.clone(),
+        }
+    }
+}
+
+/// Kinds that happen to many partitions at once.
+fn is_grouped(kind: EventKind) -> bool {
+    use EventKind::{HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged, Truncated};
+    matches!(
+        kind,
+        LeaderElected | LeaderLost | IsrShrunk | IsrExpanded | HighWatermarkStalled | Truncated | TopicChanged
+    )
+}
+
+/// Kinds that the controller decides for many partitions in one step.
+fn is_controller_decision(kind: EventKind) -> bool {
+    matches!(kind, EventKind::LeaderElected | EventKind::LeaderLost | EventKind::IsrShrunk | EventKind::IsrExpanded)
+}
+
+/// What an event is linked to.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+enum EventLink {
+    #[serde(rename = "Fact")]
+    Entry(u64),
+    /// Its cause, because it has no fact.
+    Cause(Option<EventId>),
+}
+
+/// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct EventRing {
+    ring: VecDeque<ClusterEvent>,
+    last_id: u64,
+    links: HashMap<EventId, EventLink>,
+    order: VecDeque<EventId>,
+    /// The lasting facts, by kind and partition.
+    #[serde(with = "super::super::once")]
+    #[serde(rename = "open")]
+    ongoing_for: Arc<BTreeMap<(EventKind, PartitionId), u64>>,
+    #[serde(with = "super::super::once")]
+    ongoing: Arc<BTreeSet<u64>>,
+    last_host_event: u64,
+    /// Events that are taken in now happened after this time; `None`: at their own time.
+    pub(in super::super) since_ms: Option<u64>,
+    /// Rises with every change.
+    pub(in super::super) revision: u64,
+    /// The facts before they are combined. A recording does not have them.
+    #[serde(skip)]
+    pub(in super::super) log: EventLog,
+}
+
+impl EventRing {
+    /// A new id for an event of the host.
+    pub(in super::super) fn next_host_event(&mut self) -> EventId {
+        self.last_host_event += 1;
+        EventId { broker: EventId::HOST, seq: self.last_host_event }
+    }
+
+    fn link(&mut self, event: EventId, link: EventLink) {
+        if self.links.insert(event, link).is_none() {
+            self.order.push_back(event);
+        }
+        if self.order.len() > LINKS_MAX
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.links.remove(&oldest);
+        }
+    }
+
+    /// Stores the cause of an event without a fact.
+    pub(in super::super) fn link_cause(&mut self, event: EventId, cause: Option<EventId>) {
+        self.link(event, EventLink::Cause(cause));
+    }
+
+    fn index_of(&self, id: u64) -> Option<usize> {
+        let first = self.ring.front()?.id;
+        usize::try_from(id.checked_sub(first)?).ok().filter(|index| *index < self.ring.len())
+    }
+
+    pub(in super::super) fn get(&self, id: u64) -> Option<&ClusterEvent> {
+        self.ring.get(self.index_of(id)?)
+    }
+
+    /// Adds a fact, and returns the id of the fact that it is or is combined with.
+    pub(in super::super) fn add(&mut self, mut new: NewClusterEvent) -> u64 {
+        self.revision += 1;
+        self.log.add(&new);
+        new.cause = self.decision_cause(&new);
+        let partition = new.partition.as_ref().map(|(id, _)| *id);
+        let id = self.merge_target(&new).unwrap_or(0);
+        let id = match self.index_of(id) {
+            Some(index) => {
+                let entry = &mut self.ring[index];
+                entry.count += 1;
+                entry.partition = None;
+                entry.open += u32::from(new.is_ongoing);
+                entry.id
+            }
+            None => self.push(&new),
+        };
+        if new.is_ongoing {
+            Arc::make_mut(&mut self.ongoing).insert(id);
+            if let Some(partition) = partition {
+                Arc::make_mut(&mut self.ongoing_for).insert((new.kind, partition), id);
+            }
+        }
+        self.link(new.event, EventLink::Entry(id));
+        id
+    }
+
+    fn push(&mut self, new: &NewClusterEvent) -> u64 {
+        self.last_id += 1;
+        if self.ring.len() == EVENTS_MAX
+            && let Some(evicted) = self.ring.pop_front()
+            && self.ongoing.contains(&evicted.id)
+        {
+            Arc::make_mut(&mut self.ongoing).remove(&evicted.id);
+            Arc::make_mut(&mut self.ongoing_for).retain(|_, id| *id != evicted.id);
+        }
+        self.ring.push_back(ClusterEvent {
+            id: self.last_id,
+            event: new.event,
+            cause: new.cause,
+            at_ms: new.at_ms,
+            since_ms: self.since_ms.filter(|since| *since < new.at_ms),
+            until_ms: None,
+            open: u32::from(new.is_ongoing),
+            kind: new.kind,
+            text: new.text.clone(),
+            broker: new.broker,
+            ends: Vec::new(),
+            partition: new.partition.as_ref().map(|(_, name)| name.clone()),
+            count: 1,
+        });
+        self.last_id
+    }
+
+    /// A broker names its previous event as the cause of the next one in a step. For decisions about several partitions that is not the
+    /// cause: it is what made the controller decide.
+    fn decision_cause(&self, new: &NewClusterEvent) -> Option<EventId> {
+        let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
+        let before = event.and_then(|event| self.resolve(event).ok().flatten());
+        match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
+            Some(entry) => entry.cause,
+            None => new.cause,
+        }
+    }
+
+    /// The fact that a new one is combined with.
+    fn merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
+        if !is_grouped(new.kind) {
+            return None;
+        }
+        let is_one = |entry: &&ClusterEvent| {
+            entry.kind == new.kind
+                && entry.at_ms.abs_diff(new.at_ms) <= MERGE_WINDOW_MS
+                && entry.cause == new.cause
+                && (new.kind != EventKind::Truncated || entry.broker == new.broker)
+                && (!new.is_ongoing || entry.open > 0)
+        };
+        self.ring.iter().rev().take(16).find(is_one).map(|entry| entry.id)
+    }
+
+    /// Sets the brokers between which a fact's links are: it is a problem of each.
+    pub(in super::super) fn set_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
+        if let Some(index) = self.index_of(id) {
+            self.ring[index].ends = ends;
+        }
+    }
+
+    /// Ends the lasting fact of a partition.
+    pub(in super::super) fn end_for_partition(&mut self, kind: EventKind, partition: PartitionId, at_ms: u64) {
+        if self.ongoing_for.contains_key(&(kind, partition))
+            && let Some(id) = Arc::make_mut(&mut self.ongoing_for).remove(&(kind, partition))
+        {
+            self.end_one(id, at_ms);
+        }
+    }
+
+    /// Ends the lasting fact of an event.
+    pub(in super::super) fn end(&mut self, event: EventId, at_ms: u64) {
+        if let Some(EventLink::Entry(id)) = self.links.get(&event).copied() {
+            self.end_one(id, at_ms);
+        }
+    }
+
+    /// Ends all lasting facts with this text.
+    pub(in super::super) fn end_by_text(&mut self, text: &str, at_ms: u64) {
+        let of = |id: &u64| self.get(*id).is_some_and(|entry| entry.text == text);
+        let ended: Vec<u64> = self.ongoing.iter().copied().filter(of).collect();
+        ended.into_iter().for_each(|id| self.end_one(id, at_ms));
+    }
+
+    fn end_one(&mut self, id: u64, at_ms: u64) {
+        let Some(index) = self.index_of(id) else { return };
+        let entry = &mut self.ring[index];
+        if entry.open > 0 {
+            self.revision += 1;
+            entry.open -= 1;
+            if entry.open == 0 {
+                entry.until_ms = Some(at_ms.max(entry.at_ms));
+                Arc::make_mut(&mut self.ongoing).remove(&id);
+            }
+        }
+    }
+
+    /// The fact of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
+    pub(in super::super) fn resolve(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
+        let mut event = event;
+        // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
+        for _ in 0..LINKS_MAX {
+            match self.links.get(&event).ok_or(())? {
+                EventLink::Entry(id) => return self.get(*id).map(Some).ok_or(()),
+                EventLink::Cause(None) => return Ok(None),
+                EventLink::Cause(Some(cause)) => event = *cause,
+            }
+        }
+        Err(())
+    }
+
+    /// The facts that follow from an event, directly or not, up to a time, oldest first.
+    pub(in super::super) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
+        let Ok(Some(first)) = self.resolve(from) else { return Vec::new() };
+        let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
+        let later = self.index_of(first.id).map_or(self.ring.len(), |index| index + 1);
+        for entry in self.ring.range(later..).filter(|entry| entry.at_ms <= until_ms) {
+            let cause = entry.cause.and_then(|cause| self.resolve(cause).ok().flatten());
+            if cause.is_some_and(|cause| known.contains(&cause.id)) {
+                known.insert(entry.id);
+                found.push(entry);
+            }
+        }
+        found
+    }
+
+    /// The lasting fact of a partition.
+    pub(in super::super) fn ongoing_for(&self, kind: EventKind, partition: PartitionId) -> Option<&ClusterEvent> {
+        self.get(*self.ongoing_for.get(&(kind, partition))?)
+    }
+
+    /// The newest lasting problem of a broker.
+    pub(in super::super) fn ongoing_fault_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
+        let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
+        events.into_iter().find(|entry| {
+            (entry.broker == Some(broker) || entry.ends.contains(&broker))
+                && !matches!(entry.kind, EventKind::HighWatermarkStalled | EventKind::LeaderLost)
+        })
+    }
+
+    /// The newest fact of a kind whose text contains a name.
+    pub(in super::super) fn newest(&self, kind: EventKind, name: &str) -> Option<&ClusterEvent> {
+        self.ring.iter().rev().find(|entry| entry.kind == kind && entry.text.contains(name))
+    }
+
+    /// The facts of a kind since a time, oldest first.
+    pub(in super::super) fn since(&self, kind: EventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
+        self.ring.iter().filter(move |entry| entry.kind == kind && entry.at_ms >= at_ms)
+    }
+
+    /// The newest cut of a link that still lasts.
+    pub(in super::super) fn newest_cut(&self) -> Option<&ClusterEvent> {
+        let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
+        events.into_iter().find(|entry| entry.kind == EventKind::LinkCut)
+    }
+
+    /// The number of the newest fact; 0 before the first.
+    pub(in super::super) fn last_id(&self) -> u64 {
+        self.last_id
+    }
+
+    /// The facts after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
+    /// than `after`: then no fact is returned, and some are reported as missing.
+    pub(in super::super) fn after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
+        let first = self.ring.front().map_or(self.last_id + 1, |entry| entry.id);
+        let has_gap = after > self.last_id || first > after + 1;
+        let new = self.ring.iter().filter(|entry| entry.id > after);
+        (new.map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
+    }
+
+    /// The lasting facts without the ring, for a recording, whose states share one ring.
+    pub(in super::super) fn ongoing_only(&self) -> EventRing {
+        EventRing {
+            ring: VecDeque::new(),
+            links: HashMap::new(),
+            order: VecDeque::new(),
+            last_id: self.last_id,
+            ongoing_for: Arc::clone(&self.ongoing_for),
+            ongoing: Arc::clone(&self.ongoing),
+            last_host_event: self.last_host_event,
+            since_ms: None,
+            revision: self.revision,
+            log: EventLog::default(),
+        }
+    }
+
+    /// Lends the ring to the lasting facts of another time, or takes it back.
+    pub(in super::super) fn swap_ring(&mut self, other: &mut EventRing) {
+        std::mem::swap(&mut self.ring, &mut other.ring);
+        std::mem::swap(&mut self.links, &mut other.links);
+        std::mem::swap(&mut self.order, &mut other.order);
+    }
+
+    /// The size of the lasting facts in memory, without the data that they share with another.
+    pub(in super::super) fn ongoing_unshared_bytes(&self, other: &EventRing) -> usize {
+        let open =
+            if Arc::ptr_eq(&self.ongoing_for, &other.ongoing_for) { 0 } else { self.ongoing_for.len() * OPEN_BYTES };
+        let ongoing = if Arc::ptr_eq(&self.ongoing, &other.ongoing) { 0 } else { self.ongoing.len() * OPEN_BYTES };
+        open + ongoing
+    }
+
+    /// The facts in the `window_ms` before a time, as they were then.
+    pub(in super::super) fn timeline(&self, now_ms: u64, window_ms: u64) -> Timeline {
+        let from_ms = now_ms.saturating_sub(window_ms);
+        let is_shown = |entry: &&ClusterEvent| {
+            entry.at_ms <= now_ms
+                && (entry.at_ms >= from_ms
+                    || entry.is_ongoing_at(now_ms)
+                    || entry.until_ms.is_some_and(|until| until >= from_ms))
+        };
+        let shown: Vec<&ClusterEvent> = self.ring.iter().filter(is_shown).collect();
+        let dropped = shown.len().saturating_sub(TIMELINE_MAX);
+        let mut events: Vec<TimelineEvent> =
+            shown[dropped..].iter().map(|entry| entry.to_timeline_event(now_ms)).collect();
+        events.sort_by_key(|event| event.at_ms);
+        Timeline {
+            end_ms: now_ms,
+            window_ms,
+            events,
+            dropped: u32::try_from(dropped).unwrap_or(u32::MAX),
+            stalls: Vec::new(),
+            bytes_in: Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::ids::TopicId;
+    use uuid::Uuid;
+
+    fn partition(number: i32) -> (PartitionId, PartitionName) {
+        (PartitionId::new(TopicId(Uuid::from_u128(9)), number), PartitionName::new("orders", number))
+    }
+
+    fn new(
+        events: &mut EventRing,
+        at_ms: u64,
+        kind: EventKind,
+        cause: Option<EventId>,
+        number: Option<i32>,
+    ) -> NewClusterEvent {
+        NewClusterEvent {
+            event: events.next_host_event(),
+            cause,
+            at_ms,
+            kind,
+            text: format!("{kind:?} {number:?}"),
+            broker: None,
+            partition: number.map(partition),
+            is_ongoing: kind == EventKind::LeaderLost || kind == EventKind::BrokerDied,
+        }
+    }
+
+    #[test]
+    fn similar_events_of_one_cause_and_time_merge_and_end_with_the_last() {
+        let mut events = EventRing::default();
+        let death = new(&mut events, 1_000, EventKind::BrokerDied, None, None);
+        let cause = Some(death.event);
+        events.add(death);
+        for number in 0..50 {
+            let lost = new(&mut events, 1_600, EventKind::LeaderLost, cause, Some(number));
+            events.add(lost);
+        }
+        let timeline = events.timeline(2_000, 60_000);
+        assert_eq!(timeline.events.len(), 2);
+        assert_eq!(timeline.events[1].text, "50 partitions have no leader");
+        (0..49).for_each(|number| events.end_for_partition(EventKind::LeaderLost, partition(number).0, 3_000));
+        assert!(events.timeline(3_000, 60_000).events[1].ongoing);
+        events.end_for_partition(EventKind::LeaderLost, partition(49).0, 3_500);
+        let lost = events.timeline(4_000, 60_000).events[1].clone();
+        assert_eq!((lost.ongoing, lost.until_ms), (false, Some(3_500)));
+    }
+
+    #[test]
+    fn events_of_other_causes_or_times_stay_apart() {
+        let mut events = EventRing::default();
+        for (at_ms, number) in [(1_000, 0), (1_400, 1)] {
+            let lost = new(&mut events, at_ms, EventKind::LeaderLost, None, Some(number));
+            events.add(lost);
+        }
+        let other = events.next_host_event();
+        let lost = new(&mut events, 1_400, EventKind::LeaderLost, Some(other), Some(2));
+        events.add(lost);
+        assert_eq!(events.timeline(2_000, 60_000).events.len(), 3);
+    }
+
+    #[test]
+    fn the_ring_is_bounded_and_forgets_the_oldest_with_its_causes() {
+        let mut events = EventRing::default();
+        let first = new(&mut events, 0, EventKind::BrokerDied, None, None);
+        let first_event = first.event;
+        events.add(first);
+        for at_ms in 0..(EVENTS_MAX as u64) {
+            let mark = new(&mut events, at_ms, EventKind::Mark, Some(first_event), None);
+            events.add(mark);
+        }
+        assert_eq!(events.ring.len(), EVENTS_MAX);
+        assert!(events.resolve(first_event).is_err(), "the first fact is gone, and says so");
+        let timeline = events.timeline(10_000, 60_000);
+        assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
+        assert!(events.ongoing.is_empty());
+    }
+
+    #[test]
+    fn a_chain_of_causes_passes_through_events_without_an_entry() {
+        let mut events = EventRing::default();
+        let death = new(&mut events, 1_000, EventKind::BrokerDied, None, None);
+        let cause = death.event;
+        events.add(death);
+        let (middle, last) = (events.next_host_event(), events.next_host_event());
+        events.link_cause(middle, Some(cause));
+        events.link_cause(last, Some(middle));
+        assert_eq!(events.resolve(last).expect("it is kept").expect("it is a fact").kind, EventKind::BrokerDied);
+        let alone = events.next_host_event();
+        events.link_cause(alone, None);
+        assert!(events.resolve(alone).expect("it is kept").is_none());
+    }
+}

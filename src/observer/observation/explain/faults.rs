@@ -1,0 +1,109 @@
+//! Explains the active faults, one sentence each, and why time is paused.
+//!
+//! Invariant: a fault has the same text as in the list of faults, followed by its effect.
+
+use super::super::Observer;
+use crate::view::{ActiveFault, ClockMode, EventKind, Explanation, ExplanationStep, FaultKind};
+use kafkarium_protocol::ids::BrokerId;
+
+/// How many faults are explained one by one.
+const FAULTS_MAX: usize = 6;
+
+/// The maximum time between two checks for faults, in milliseconds.
+const DETECTION_DELAY_MS: u64 = 1_000;
+
+/// The effect of a fault.
+fn fault_effect(fault: &ActiveFault) -> &'static str {
+    let is_disk = fault.text.starts_with("disk");
+    match fault.kind {
+        FaultKind::Down => "its partitions are led by others, and under-replicated.",
+        FaultKind::Suspended => "it does not answer, and its sockets stay open.",
+        FaultKind::Cut => "messages over it are lost, and neither side gets an error.",
+        FaultKind::Slow if is_disk => "acks=all waits for it, as long as it is in sync.",
+        FaultKind::Slow => "each answer over it takes longer.",
+        FaultKind::Loss => "what does not arrive is sent again after a time-out.",
+        FaultKind::Disk if fault.text.ends_with("full") => "a write fails, and a broker that cannot write ends.",
+        FaultKind::Disk => "a broker that cannot read or write its log ends.",
+        FaultKind::Access if fault.text.starts_with("certificate") => {
+            "new TLS connections to the broker fail; open ones continue."
+        }
+        FaultKind::Access => "new logins of the user fail; open connections continue.",
+        FaultKind::Clock => "it stamps records and judges their age by that; sessions and elections do not go by it.",
+    }
+}
+
+fn kind(fault: &ActiveFault) -> EventKind {
+    match fault.kind {
+        FaultKind::Down => EventKind::BrokerDied,
+        FaultKind::Suspended => EventKind::Suspended,
+        FaultKind::Cut => EventKind::LinkCut,
+        FaultKind::Slow if fault.text.starts_with("disk") => EventKind::DiskSlow,
+        FaultKind::Slow => EventKind::LinkSlow,
+        FaultKind::Loss => EventKind::LinkLossy,
+        FaultKind::Disk => EventKind::DiskFault,
+        FaultKind::Clock => EventKind::Clock,
+        FaultKind::Access => EventKind::Access,
+    }
+}
+
+fn step(fault: &ActiveFault) -> ExplanationStep {
+    let mut text = format!("{}: {}", fault.text, fault_effect(fault));
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    ExplanationStep { at_ms: fault.since_ms, kind: kind(fault), text, expected: false }
+}
+
+impl Observer {
+    /// The active faults, the oldest first; `None` if there are none.
+    pub(in super::super) fn explain_faults(&self) -> Option<Explanation> {
+        let question = match self.faults.len() {
+            0 => return None,
+            1 => "What does the active fault do?".to_owned(),
+            count => format!("What do the {count} active faults do?"),
+        };
+        let mut explanation = self.build_explanation(question, None, None);
+        explanation.steps.extend(self.faults.iter().take(FAULTS_MAX).rev().map(|fault| step(&fault.active)));
+        let more = self.faults.len().saturating_sub(FAULTS_MAX);
+        if more > 0 {
+            let text = format!("{more} more: the Faults screen (7) lists all.");
+            explanation.steps.insert(0, ExplanationStep { at_ms: 0, kind: EventKind::Mark, text, expected: false });
+        }
+        Some(explanation)
+    }
+
+    /// Adds the faults of a broker's disk, clock and links, before their effects.
+    pub(in super::super) fn add_broker_faults(&self, explanation: &mut Explanation, broker: BrokerId) {
+        let is_included = |fault: &ActiveFault| !matches!(fault.kind, FaultKind::Down | FaultKind::Suspended);
+        let acting = self.faults.iter().filter(|fault| fault.chips.iter().any(|(id, _)| *id == broker));
+        for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| step(&fault.active)) {
+            // The chain may have the fault already, as the event of its injection.
+            explanation
+                .steps
+                .retain(|known| known.kind != step.kind || known.at_ms.abs_diff(step.at_ms) > DETECTION_DELAY_MS);
+            // It was seen a moment later than its effect.
+            let is_before = |known: &ExplanationStep| known.at_ms + DETECTION_DELAY_MS < step.at_ms && !known.expected;
+            let index = explanation.steps.partition_point(is_before);
+            let at_ms = explanation.steps.get(index).map_or(step.at_ms, |next| next.at_ms.min(step.at_ms));
+            explanation.steps.insert(index, ExplanationStep { at_ms, ..step });
+        }
+    }
+
+    /// Why time is paused.
+    pub(in super::super) fn explain_clock(&self) -> Explanation {
+        let is_live = matches!(self.moment.clock, ClockMode::Live { .. });
+        let text = if is_live {
+            "It does not: time runs."
+        } else {
+            "It was paused: no timer expires, and messages arrive one by one as they are delivered."
+        };
+        let mut explanation = self.build_explanation("Why is time paused?".to_owned(), None, None);
+        explanation.steps.push(ExplanationStep {
+            at_ms: self.moment.at_ms,
+            kind: EventKind::Clock,
+            text: text.to_owned(),
+            expected: false,
+        });
+        explanation
+    }
+}

@@ -1,0 +1,488 @@
+//! Explains the state of a partition, a broker or the headline by its chain of causes.
+//!
+//! Invariants: every past step is an event, linked by the ids of causes, never a guess. An expected step is marked as
+//! such, and names the setting that determines it. If the first cause is no longer stored, the explanation has a note.
+//!
+//! Not here: the events.
+
+mod faults;
+mod groups;
+mod pipelines;
+mod quorum;
+
+use super::Observer;
+use super::broker::{BrokerOutage, ObservedBroker};
+use super::describe::NO_RIGHT;
+use super::event_ring::ClusterEvent;
+use super::partition::{Liveness, ObservedPartition, liveness_of};
+use crate::view::{BrokerState, EventKind, ExplainSubject, Explanation, ExplanationStep, PartitionSeverity};
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
+use kafkarium_engine::observe::EventId;
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::ids::BrokerId;
+
+/// How long a loss that is over is still explained while there is no other problem, in milliseconds.
+const RECENT_MS: u64 = 120_000;
+/// The maximum length of a chain.
+const STEPS_MAX: usize = 12;
+
+/// `12,866`.
+pub(super) fn group_digits(number: i64) -> String {
+    let digits = number.unsigned_abs().to_string();
+    let mut text = String::new();
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    if number < 0 { format!("−{text}") } else { text }
+}
+
+pub(super) fn format_ms(duration: u64) -> String {
+    format_duration(duration)
+}
+
+impl Observer {
+    /// The causes of something; `None` if there is nothing to explain.
+    pub(super) fn explain(&self, about: &ExplainSubject) -> Option<Explanation> {
+        let mut explanation = match about {
+            ExplainSubject::Headline => self.explain_headline()?,
+            ExplainSubject::Partition(name) => {
+                let partition = self.partitions.by_name(&name.topic, name.partition)?;
+                let mut explanation = self.explain_partition(partition);
+                explanation.steps.extend(self.explain_follower_reads(partition));
+                explanation
+            }
+            ExplainSubject::Broker(broker) => self.explain_broker(*broker)?,
+            ExplainSubject::Group(name) => self.explain_group(name)?,
+            ExplainSubject::Application(name) => self.explain_application(name)?,
+            ExplainSubject::Quorum => self.explain_quorum(),
+            ExplainSubject::Faults => self.explain_faults()?,
+            ExplainSubject::Clock => self.explain_clock(),
+            ExplainSubject::Transaction(id) => self.explain_transaction(id)?,
+        };
+        explanation.about = about.clone();
+        Some(explanation)
+    }
+
+    /// The steps that lead to an event, the first cause first, and whether the first ones are no longer kept.
+    fn cause_chain(&self, from: Option<EventId>) -> (Vec<ExplanationStep>, bool) {
+        let (mut steps, mut next) = (Vec::new(), from);
+        let mut last_id = u64::MAX;
+        while let Some(event) = next {
+            match self.events.resolve(event) {
+                Err(()) => return (reversed(steps), true),
+                Ok(None) => break,
+                Ok(Some(entry)) => {
+                    // A cause is older than its effect: otherwise the chain would be a loop.
+                    if entry.id >= last_id || steps.len() == STEPS_MAX {
+                        return (reversed(steps), is_chain_truncated(entry.id >= last_id));
+                    }
+                    last_id = entry.id;
+                    steps.push(self.event_step(entry));
+                    next = entry.cause;
+                }
+            }
+        }
+        (reversed(steps), false)
+    }
+
+    pub(super) fn event_step(&self, entry: &ClusterEvent) -> ExplanationStep {
+        let text = match (entry.kind, entry.broker) {
+            (EventKind::Fenced, Some(broker)) => {
+                let time = format_with_kafka_default(
+                    self.setup.cluster.broker_session_timeout_ms,
+                    kafka_defaults().broker_session_timeout_ms,
+                );
+                format!("The controller received no heartbeat from broker {broker} in time ({time}), and fenced it.")
+            }
+            (EventKind::BrokerDied, Some(broker)) if entry.text().starts_with("kill") => {
+                format!("Broker {broker} was killed (kill −9).")
+            }
+            _ => {
+                let text = entry.text();
+                let mut letters = text.chars();
+                // Names of topics and groups keep their case.
+                let is_named =
+                    matches!(entry.kind, EventKind::GroupRebalances | EventKind::GroupStable | EventKind::Throttled);
+                let first = letters.next().filter(|_| entry.partition.is_none() && !is_named);
+                match first {
+                    Some(first) => format!("{}{}.", first.to_uppercase(), letters.as_str()),
+                    None => format!("{text}."),
+                }
+            }
+        };
+        let text = match self.event_time_range(entry) {
+            between if between.is_empty() => text,
+            between => format!("{}{between}.", text.trim_end_matches('.')),
+        };
+        ExplanationStep { at_ms: entry.at_ms, kind: entry.kind, text, expected: false }
+    }
+
+    pub(super) fn build_explanation(
+        &self,
+        question: String,
+        from: Option<EventId>,
+        expected: Option<ExplanationStep>,
+    ) -> Explanation {
+        let (mut steps, truncated) = self.cause_chain(from);
+        steps.extend(expected);
+        Explanation { about: ExplainSubject::Headline, question, steps, truncated }
+    }
+
+    fn explain_partition(&self, partition: &ObservedPartition) -> Explanation {
+        let name = &partition.name;
+        let severity = partition.counted.severity;
+        match severity {
+            PartitionSeverity::NoLeader => {
+                let question = format!("Why does {name} have no leader?");
+                match partition.state.leader {
+                    // The controller does not know yet that the leader is down.
+                    Some(leader) => {
+                        let entry = self.brokers.get(&leader).and_then(|broker| broker.state_event);
+                        self.build_explanation(
+                            question,
+                            entry,
+                            self.expected_fence(leader).or_else(|| self.no_majority_step()),
+                        )
+                    }
+                    None => {
+                        let election = partition.election.map(|(mark, _)| mark.event);
+                        let next = self.no_majority_step().or_else(|| self.expected_return(partition));
+                        self.build_explanation(question, election, next)
+                    }
+                }
+            }
+            PartitionSeverity::Stalled => {
+                let at = partition.high_watermark.map_or_else(|| "–".to_owned(), group_digits);
+                let question = format!("Why does {name}'s high watermark stand at {at}?");
+                let stall =
+                    self.events.ongoing_for(EventKind::HighWatermarkStalled, partition.id).map(|entry| entry.event);
+                self.build_explanation(question, stall, self.expected_shrink(partition))
+            }
+            PartitionSeverity::MissingCopy => {
+                let missing = partition.waits_for(severity, &self.liveness);
+                let question = match missing {
+                    Some(broker) => format!("Why is {broker} not in sync in {name}?"),
+                    None => format!("Why is {name} under-replicated?"),
+                };
+                let entry = missing.and_then(|broker| self.brokers.get(&broker)).and_then(|broker| broker.state_event);
+                let expected = missing.and_then(|broker| self.expected_rejoin(partition, broker));
+                let mut explanation =
+                    self.build_explanation(question, partition.isr_change.map(|mark| mark.event).or(entry), expected);
+                self.add_root_fault(&mut explanation, missing);
+                explanation
+            }
+            PartitionSeverity::Healthy => {
+                let leader = partition.counted.leader.map_or_else(|| "–".to_owned(), |leader| leader.to_string());
+                let question = format!("Why does {leader} lead {name}?");
+                let election = partition.election.map(|(mark, _)| mark.event);
+                let mut explanation = self.build_explanation(question, election, None);
+                if explanation.steps.is_empty() && !explanation.truncated {
+                    explanation.steps.push(ExplanationStep {
+                        at_ms: partition.leader_since_ms,
+                        kind: EventKind::LeaderElected,
+                        text: "It has led since the partition was first seen.".to_owned(),
+                        expected: false,
+                    });
+                }
+                explanation
+            }
+        }
+    }
+
+    fn explain_broker(&self, id: BrokerId) -> Option<Explanation> {
+        let broker = self.brokers.get(&id)?;
+        let (question, from) = match &broker.state {
+            BrokerState::Fenced => (format!("Why is broker {id} fenced?"), broker.fencing),
+            BrokerState::Starting => (format!("Why is broker {id} not up yet?"), broker.state_event),
+            BrokerState::Suspended => (format!("Why is broker {id} silent?"), broker.state_event),
+            BrokerState::Running if self.events.ongoing_fault_of(id).is_none() && broker.outage.is_some() => {
+                return self.explain_recovery(broker);
+            }
+            BrokerState::Running | BrokerState::Stopping => (format!("What is wrong with broker {id}?"), None),
+            _ => (format!("Why is broker {id} down?"), broker.fencing.or(broker.state_event)),
+        };
+        let from = from.or_else(|| self.events.ongoing_fault_of(id).map(|entry| entry.event));
+        let mut explanation = self.build_explanation(question, from, None);
+        self.add_broker_faults(&mut explanation, id);
+        if let Some(entry) =
+            broker.state_event.filter(|_| broker.state.is_dead() || broker.state == BrokerState::Suspended)
+        {
+            self.add_effects(&mut explanation, entry);
+            explanation.steps.extend(broker.outage.as_ref().and_then(|loss| self.no_loss_step(loss)));
+        }
+        explanation.steps.extend(self.expected_fence(id));
+        explanation.steps.extend(self.no_majority_step().filter(|_| broker.state.is_dead()));
+        if explanation.steps.is_empty() && !explanation.truncated {
+            explanation.steps.push(ExplanationStep {
+                at_ms: broker.since_ms,
+                kind: EventKind::BrokerUp,
+                text: "Nothing: it has been up since then, and no fault acts on it.".to_owned(),
+                expected: false,
+            });
+        }
+        Some(explanation)
+    }
+
+    /// In the order of the headline: the worst problem first.
+    fn explain_headline(&self) -> Option<Explanation> {
+        let health = self.health_summary();
+        if let Some((event, broken)) = &self.broken {
+            return Some(self.build_explanation(format!("Why is {} broken?", broken.rule), Some(*event), None));
+        }
+        if let Some(lost) = &health.lost {
+            let partition = self.partitions.by_name(&lost.name.topic, lost.name.partition)?;
+            let question = format!("Why are {} acknowledged records lost?", lost.count);
+            let rule = ExplanationStep {
+                at_ms: self.moment.at_ms,
+                kind: EventKind::RecordsLost,
+                text: format!("The rule that allows it: {}.", lost.rule),
+                expected: false,
+            };
+            return Some(self.build_explanation(question, partition.election.map(|(mark, _)| mark.event), Some(rule)));
+        }
+        if health.disk.as_ref().is_some_and(|disk| disk.is_permanent) {
+            return self.explain_disk_loss();
+        }
+        if health.election.is_some() {
+            return Some(self.explain_quorum());
+        }
+        if let Some(death) = health.last_outage.filter(|death| death.back_at_ms.is_none()) {
+            return self.explain_broker(death.broker);
+        }
+        match health.worst.first() {
+            Some(worst) => {
+                Some(self.explain_partition(self.partitions.by_name(&worst.name.topic, worst.name.partition)?))
+            }
+            None => match health.stuck {
+                Some(stuck) => self.explain_group(&stuck.name),
+                None if health.disk.is_some() => self.explain_disk_loss(),
+                None => {
+                    let later = || self.explain_denials().or_else(|| self.explain_recovery(self.latest_outage()?));
+                    self.explain_faults().or_else(later)
+                }
+            },
+        }
+    }
+
+    /// Clients that were refused lately, with the ACL that would allow their requests.
+    fn explain_denials(&self) -> Option<Explanation> {
+        let since_ms = self.moment.at_ms.saturating_sub(RECENT_MS);
+        let mut explanation = self.build_explanation("Why are clients refused?".to_owned(), None, None);
+        let refusals = self.events.since(EventKind::Access, since_ms).filter(|entry| entry.text().contains(NO_RIGHT));
+        let step = |entry: &ClusterEvent| ExplanationStep {
+            at_ms: entry.at_ms,
+            kind: entry.kind,
+            text: format!("{}.", entry.text()),
+            expected: false,
+        };
+        explanation.steps.extend(refusals.map(step).take(STEPS_MAX));
+        (!explanation.steps.is_empty()).then_some(explanation)
+    }
+
+    /// The broker that was lost last, if that is recent.
+    fn latest_outage(&self) -> Option<&ObservedBroker> {
+        let now_ms = self.moment.at_ms;
+        let is_recent = |broker: &&ObservedBroker| {
+            broker.outage.as_ref().is_some_and(|loss| {
+                loss.start_event.is_some() && loss.back_at_ms.is_none_or(|back| now_ms.saturating_sub(back) < RECENT_MS)
+            })
+        };
+        self.brokers.values().filter(is_recent).max_by_key(|broker| broker.outage.as_ref().map(|loss| loss.at_ms))
+    }
+
+    /// The course of a loss that is over, for users that ask after they have healed it.
+    fn explain_recovery(&self, broker: &ObservedBroker) -> Option<Explanation> {
+        let loss = broker.outage.as_ref()?;
+        let question = format!("What did the loss of broker {} lead to?", broker.id);
+        let mut explanation = self.build_explanation(question, loss.start_event, None);
+        self.add_effects(&mut explanation, loss.start_event?);
+        let after = explanation.steps.partition_point(|step| step.at_ms <= loss.last_election_ms);
+        explanation.steps.splice(after..after, self.no_loss_step(loss));
+        if let Some(at_ms) = loss.back_at_ms {
+            let text = "It came back, copied what it missed, and is in sync again.".to_owned();
+            explanation.steps.push(ExplanationStep { at_ms, kind: EventKind::BrokerUp, text, expected: false });
+            if self.partitions.broker_load(broker.id).leaders == 0 {
+                let id = broker.id;
+                let text = format!(
+                    "{id} follows everywhere until its preferred partitions are given back to it: elect preferred does so now."
+                );
+                let (at_ms, kind) = (self.moment.at_ms, EventKind::LeaderElected);
+                explanation.steps.push(ExplanationStep { at_ms, kind, text, expected: true });
+            }
+        }
+        Some(explanation)
+    }
+
+    /// Why no acknowledged record was lost with a broker, if none was.
+    fn no_loss_step(&self, loss: &BrokerOutage) -> Option<ExplanationStep> {
+        let is_lossless = loss.elected > 0 && !loss.was_unclean && self.partitions.totals().no_leader == 0;
+        let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
+        let (at_ms, kind) = (loss.last_election_ms, EventKind::LeaderElected);
+        is_lossless.then(|| ExplanationStep { at_ms, kind, text: text.to_owned(), expected: false })
+    }
+
+    /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
+    fn add_effects(&self, explanation: &mut Explanation, event: EventId) {
+        use EventKind::{
+            ControllerElected, ControllerLost, Fenced, HighWatermarkStalled, IsrShrunk, LeaderElected, LeaderLost,
+        };
+        let is_included = |kind| {
+            matches!(
+                kind,
+                ControllerElected
+                    | ControllerLost
+                    | Fenced
+                    | HighWatermarkStalled
+                    | IsrShrunk
+                    | LeaderElected
+                    | LeaderLost
+            )
+        };
+        // A high watermark that moves again has only waited for a moment.
+        let now_ms = self.moment.at_ms;
+        let is_over = |entry: &ClusterEvent| entry.kind == HighWatermarkStalled && !entry.is_ongoing_at(now_ms);
+        let following = self.events.consequences_of(event, now_ms);
+        for entry in following.into_iter().filter(|entry| is_included(entry.kind) && !is_over(entry)) {
+            let step = self.event_step(entry);
+            if explanation.steps.len() < STEPS_MAX && !explanation.steps.contains(&step) {
+                explanation.steps.push(step);
+            }
+        }
+        // At the same time, new leaders come before smaller ISRs.
+        explanation.steps.sort_by_key(|step| (step.at_ms, step.kind == IsrShrunk));
+    }
+
+    /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.
+    fn add_root_fault(&self, explanation: &mut Explanation, missing: Option<BrokerId>) {
+        let Some(entry) = missing.and_then(|broker| self.events.ongoing_fault_of(broker)) else { return };
+        let step = self.event_step(entry);
+        let is_before = explanation.steps.first().is_none_or(|first| step.at_ms <= first.at_ms);
+        if is_before && !explanation.truncated && !explanation.steps.contains(&step) {
+            explanation.steps.insert(0, step);
+        }
+    }
+
+    /// What a replica that is out of sync waits for.
+    fn expected_rejoin(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<ExplanationStep> {
+        let text = match liveness_of(&self.liveness, missing) {
+            Liveness::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
+                "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
+            ),
+            Liveness::Up { .. } if self.is_cut_from(self.controller, missing) => {
+                format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
+            }
+            Liveness::Up { .. } => {
+                let (behind, _) = partition.replica_lag(missing);
+                let records = if behind == 1 { "1 record".to_owned() } else { format!("{behind} records") };
+                format!("{missing} fetches what it misses, {records} now, and joins the ISR when it has caught up.")
+            }
+            Liveness::Starting => format!("{missing} starts: it fetches what it misses, then it joins the ISR."),
+            Liveness::Suspended => {
+                format!("{missing} joins the ISR when it is resumed and has fetched what it missed.")
+            }
+            Liveness::Dead => format!("{missing} joins the ISR when it is started and has fetched what it missed."),
+        };
+        Some(ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::IsrExpanded, text, expected: true })
+    }
+
+    fn is_cut_from(&self, from: Option<BrokerId>, broker: BrokerId) -> bool {
+        from.is_some_and(|from| self.is_cut_between(from, broker))
+    }
+
+    fn expected_fence(&self, broker: BrokerId) -> Option<ExplanationStep> {
+        let timeout_ms = self.setup.cluster.broker_session_timeout_ms;
+        let at_ms = self.brokers.get(&broker)?.fence_at_ms(timeout_ms, self.can_predict_fencing())?;
+        let time = format_with_kafka_default(timeout_ms, kafka_defaults().broker_session_timeout_ms);
+        let text = format!(
+            "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
+        );
+        Some(ExplanationStep { at_ms, kind: EventKind::Fenced, text, expected: true })
+    }
+
+    /// Why no new leaders can be elected, if that is so.
+    fn no_majority_step(&self) -> Option<ExplanationStep> {
+        let contest = self.election_status().filter(|contest| contest.reachable < contest.needed)?;
+        let (down, voters) = (contest.voters - contest.up, contest.voters);
+        let text = match (contest.up < contest.needed, down) {
+            (true, 1) => format!("1 of {voters} voters is down: no controller can elect another."),
+            (true, _) => format!("{down} of {voters} voters are down: no controller can elect another."),
+            (false, _) => {
+                "No majority of the voters can talk to each other: no controller can elect another.".to_owned()
+            }
+        };
+        Some(ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::ControllerLost, text, expected: false })
+    }
+
+    fn expected_shrink(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
+        let slowest = partition.waits_for(PartitionSeverity::Stalled, &self.liveness)?;
+        if !partition.state.isr.contains(&slowest) {
+            let text = format!(
+                "It moves when {slowest} is back in sync: {} of min.insync.replicas = {} are.",
+                partition.state.isr.len(),
+                partition.min_isr
+            );
+            return Some(ExplanationStep {
+                at_ms: self.moment.at_ms,
+                kind: EventKind::IsrExpanded,
+                text,
+                expected: true,
+            });
+        }
+        if self.controller.is_none() {
+            let text = format!(
+                "Without a controller, {slowest} stays in the ISR: the high watermark moves when {slowest} fetches."
+            );
+            return Some(ExplanationStep {
+                at_ms: self.moment.at_ms,
+                kind: EventKind::IsrShrunk,
+                text,
+                expected: true,
+            });
+        }
+        let lag_ms = self.setup.cluster.replica_lag_time_max_ms;
+        let left = partition.state.isr.len().saturating_sub(1);
+        let end = if left < partition.min_isr as usize {
+            format!(
+                ". Then {left} of min.insync.replicas = {} are in sync: the high watermark does not advance, and writes with acks=all fail.",
+                partition.min_isr
+            )
+        } else {
+            " and the high watermark advances.".to_owned()
+        };
+        let time = format_with_kafka_default(lag_ms, kafka_defaults().replica_lag_time_max_ms);
+        let text = format!("If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){end}");
+        let at_ms = partition.stalled_since_ms? + lag_ms;
+        Some(ExplanationStep { at_ms, kind: EventKind::IsrShrunk, text, expected: true })
+    }
+
+    fn expected_return(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
+        let last = partition.last_complete_replica()?;
+        let is_down = !matches!(liveness_of(&self.liveness, last), Liveness::Up { .. });
+        let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");
+        is_down.then_some(ExplanationStep {
+            at_ms: self.moment.at_ms,
+            kind: EventKind::LeaderElected,
+            text,
+            expected: true,
+        })
+    }
+}
+
+/// The first cause first. A step that is detected late and dated back (a stalled high watermark) never comes before its cause.
+fn reversed(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
+    steps.reverse();
+    let mut at_ms = 0;
+    for step in &mut steps {
+        at_ms = step.at_ms.max(at_ms);
+        step.at_ms = at_ms;
+    }
+    steps
+}
+
+/// A chain that is too long is cut; one with a loop simply ends.
+fn is_chain_truncated(is_circle: bool) -> bool {
+    !is_circle
+}

@@ -1,0 +1,133 @@
+//! Explains why an application falls behind its input.
+//!
+//! Invariants: as in `why`. The application's own work is invisible here, so it is named as the cause only if nothing
+//! else explains the lag.
+
+use super::super::Observer;
+use super::{format_ms, group_digits};
+use crate::view::{
+    Application, Bottleneck, EventKind, Explanation, ExplanationStep, FaultKind, GroupState, PipelineEdge,
+};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+
+/// A consumer that takes longer between two polls is busy with its records, in milliseconds.
+pub(super) const PAUSE_MS: u64 = 1_000;
+
+fn number(value: u64) -> String {
+    group_digits(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
+impl Observer {
+    pub(in super::super) fn explain_application(&self, name: &str) -> Option<Explanation> {
+        let pipelines = self.pipelines(0);
+        let one = pipelines.application(name)?;
+        let slow = pipelines.bottleneck.as_ref().filter(|slow| slow.application == one.name);
+        let question = match slow {
+            Some(slow) => format!("Why do records wait in {} for {name}?", slow.topic),
+            None if one.throttle_ms > 0 => format!("Why do brokers make {name} wait?"),
+            None => format!("Does {name} keep up?"),
+        };
+        let mut explanation = self.build_explanation(question, None, None);
+        let now_ms = self.moment.at_ms;
+        let mut add_step =
+            |kind, text| explanation.steps.push(ExplanationStep { at_ms: now_ms, kind, text, expected: false });
+        let is_explained = [
+            self.explain_quota(one, &mut add_step),
+            self.explain_rebalances(one, &mut add_step),
+            self.explain_members(one, slow, &mut add_step),
+            explain_pause(one, &mut add_step),
+        ];
+        if let Some(Bottleneck { takes_per_s, offered_per_s, waits, .. }) = slow {
+            if !is_explained.contains(&true) {
+                let text = "Its consumers poll regularly: processing is slower than records arrive.";
+                add_step(EventKind::GroupStable, text.to_owned());
+            }
+            let (takes, offered, waits) = (number(*takes_per_s), number(*offered_per_s), number(*waits));
+            let text = format!("It takes {takes} records/s of {offered}, and {waits} wait.");
+            add_step(EventKind::HighWatermarkStalled, text);
+        } else if one.throttle_ms == 0 {
+            let waits = one.reads.iter().filter_map(|edge| edge.waits).sum::<u64>();
+            add_step(EventKind::GroupStable, format!("It keeps up: {} records wait for it.", number(waits)));
+        }
+        for broker in self.slow_disks_behind(one) {
+            self.add_broker_faults(&mut explanation, broker);
+        }
+        Some(explanation)
+    }
+
+    /// Adds the quota that it has used up.
+    fn explain_quota(&self, one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
+        if one.throttle_ms == 0 {
+            return false;
+        }
+        if let Some(event) = self.events.newest(EventKind::Throttled, &one.name) {
+            add_step(event.kind, format!("{}.", event.text()));
+        }
+        let wait = format_ms(one.throttle_ms);
+        add_step(EventKind::Throttled, format!("Brokers read nothing from it for up to {wait} after a request."));
+        true
+    }
+
+    /// Adds its groups that read nothing now because they rebalance.
+    fn explain_rebalances(&self, one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
+        let mut is_explained = false;
+        for group in &one.groups {
+            let Some(status) = self.groups.status(group, &self.group_context()) else { continue };
+            let since = format_ms(self.moment.at_ms.saturating_sub(status.since_ms));
+            let text = match status.state {
+                GroupState::Stable | GroupState::Empty => continue,
+                GroupState::NoCoordinator => format!("Its group {group} has no coordinator."),
+                _ => format!("Its group {group} has rebalanced for {since}: w on the Groups screen (4) says why."),
+            };
+            add_step(EventKind::GroupRebalances, text);
+            is_explained = true;
+        }
+        is_explained
+    }
+
+    /// Adds that it has fewer members than partitions.
+    fn explain_members(
+        &self,
+        one: &Application,
+        slow: Option<&Bottleneck>,
+        add_step: &mut impl FnMut(EventKind, String),
+    ) -> bool {
+        let Some(slow) = slow else { return false };
+        let partitions = self.image.topic_by_name(&slow.topic).map_or(0, |topic| topic.partitions.len());
+        if one.members == 0 || one.members >= partitions {
+            return false;
+        }
+        let subject =
+            if one.members == 1 { "One member reads".to_owned() } else { format!("{} members read", one.members) };
+        let text = format!("{subject} {partitions} partitions: as many as {partitions} could share the work.");
+        add_step(EventKind::Mark, text);
+        false
+    }
+
+    /// Brokers with a slow disk that replicate what it writes: `acks=all` waits for them.
+    fn slow_disks_behind(&self, one: &Application) -> BTreeSet<BrokerId> {
+        let is_slow = |broker: &BrokerId| {
+            let disks = self
+                .faults
+                .iter()
+                .filter(|fault| fault.active.kind == FaultKind::Slow && fault.active.text.starts_with("disk"));
+            disks.flat_map(|fault| &fault.chips).any(|(id, _)| id == broker)
+        };
+        let isr_of = |edge: &PipelineEdge| -> Vec<BrokerId> {
+            let partitions =
+                self.image.topic_by_name(&edge.topic).into_iter().flat_map(|topic| topic.partitions.values());
+            partitions.flat_map(|state| state.isr.iter().copied()).collect()
+        };
+        one.writes.iter().flat_map(isr_of).filter(is_slow).collect()
+    }
+}
+
+fn explain_pause(one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
+    let is_long = one.pause_ms >= PAUSE_MS;
+    if is_long {
+        let text = format!("A consumer took {} to process a fetch before its next poll.", format_ms(one.pause_ms));
+        add_step(EventKind::Suspended, text);
+    }
+    is_long
+}

@@ -1,0 +1,112 @@
+//! Explains the state of the metadata quorum: why there is no controller, the candidates, the refused votes, and what
+//! happens next.
+//!
+//! Invariants: as in `why`. A step is marked as observed or expected.
+
+use super::super::Observer;
+use crate::view::{ElectionStatus, EventKind, Explanation, ExplanationStep, VoteState};
+use kafkarium_command::values::join_ids;
+use kafkarium_protocol::ids::BrokerId;
+
+impl Observer {
+    /// Why this controller was elected, or why there is none.
+    pub(in super::super) fn explain_quorum(&self) -> Explanation {
+        let Some(election) = self.election_status() else { return self.explain_controller() };
+        let lost = self.controller_lost;
+        let (question, from) = match (&election.cut_off, &election.split) {
+            (Some((leader, _)), _) => {
+                let fault = self.events.ongoing_fault_of(*leader).or_else(|| self.events.newest_cut());
+                (format!("Why can controller {leader} decide nothing?"), fault.map(|event| event.event))
+            }
+            (None, _) if election.reachable < election.needed => ("Why can no controller be elected?".to_owned(), lost),
+            (None, Some(_)) => (format!("Why did no candidate win epoch {}?", election.epoch), lost),
+            (None, None) => ("Why is there no controller?".to_owned(), lost),
+        };
+        let mut explanation = self.build_explanation(question, from, None);
+        explanation.steps.extend(self.election_steps(&election));
+        explanation
+    }
+
+    fn step_now(&self, kind: EventKind, text: String) -> ExplanationStep {
+        ExplanationStep { at_ms: self.moment.at_ms, kind, text, expected: false }
+    }
+
+    fn election_steps(&self, election: &ElectionStatus) -> Vec<ExplanationStep> {
+        let mut steps = Vec::new();
+        let ElectionStatus { voters, needed, up, reachable, .. } = election;
+        if reachable < needed {
+            let subject = if up < needed {
+                format!("{up} of {voters} voters run")
+            } else {
+                format!("No more than {reachable} of {voters} voters can talk to each other")
+            };
+            let text =
+                format!("{subject}, and a majority is {needed}: no record can be committed and no controller elected.");
+            steps.push(self.step_now(EventKind::ControllerLost, text));
+        }
+        if let Some(split) = &election.split {
+            let votes_text: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
+            let text =
+                format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", votes_text.join(", "));
+            steps.push(self.step_now(EventKind::ControllerLost, text));
+        }
+        for ballot in self.ballots(&self.voters()).iter().filter(|ballot| !ballot.is_won).take(2) {
+            let refused = ballot.votes.iter().filter_map(|(voter, vote)| match vote {
+                VoteState::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
+                VoteState::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
+                VoteState::Granted | VoteState::Requested | VoteState::Unknown => None,
+            });
+            let refused: Vec<String> = refused.collect();
+            let what = if ballot.is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
+            let mut text = format!(
+                "Broker {} {what} epoch {} and has {} of {needed} votes.",
+                ballot.candidate,
+                ballot.epoch,
+                ballot.granted()
+            );
+            if !refused.is_empty() {
+                text.push_str(&format!(" {}.", refused.join("; ")));
+            }
+            steps.push(self.step_now(EventKind::CandidateStands, text));
+        }
+        let expected = |at_ms, text| ExplanationStep { at_ms, kind: EventKind::CandidateStands, text, expected: true };
+        if let Some((leader, Some(at_ms))) = election.cut_off {
+            let text = format!("If nothing changes, {leader} resigns: a majority has not fetched from it.");
+            steps.push(expected(at_ms, text));
+        }
+        match election.next {
+            Some((broker, at_ms)) if reachable >= needed => {
+                let text = format!("If no candidate wins before, {broker} asks for votes next.");
+                steps.push(expected(at_ms, text));
+            }
+            _ if reachable < needed => {
+                let text = "A controller is elected as soon as a majority of the voters runs and can talk.".to_owned();
+                steps.push(expected(self.moment.at_ms, text));
+            }
+            _ => {}
+        }
+        steps
+    }
+
+    fn explain_controller(&self) -> Explanation {
+        let Some(controller) = self.controller else {
+            return self.build_explanation("Which brokers are voters?".to_owned(), None, None);
+        };
+        let mut explanation =
+            self.build_explanation(format!("Why is {controller} the controller?"), self.quorum.elected, None);
+        let ballots = self.ballots(&self.voters());
+        if let Some(won) = ballots.iter().find(|ballot| ballot.candidate == controller) {
+            let granted = won.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).map(|(voter, _)| *voter);
+            let granted: Vec<BrokerId> = granted.collect();
+            let text = format!("It has the votes of {} in epoch {}.", join_ids(&granted), won.epoch);
+            let at_ms = self.quorum.led_since_ms(controller).unwrap_or(self.moment.at_ms);
+            explanation.steps.push(ExplanationStep {
+                at_ms,
+                kind: EventKind::ControllerElected,
+                text,
+                expected: false,
+            });
+        }
+        explanation
+    }
+}

@@ -1,0 +1,725 @@
+//! Predicts the effect of a command on the present cluster.
+//!
+//! Invariants: a prediction has only what the observed state shows. The worst effect comes first, and there are at most
+//! two sentences.
+//!
+//! Not here: the general description of a command (the catalogue of the language).
+
+use super::Observer;
+use super::coordinators::format_member_count;
+use super::partition::{Liveness, ObservedPartition, liveness_of};
+use crate::view::{BrokerState, FaultKind, PredictedEffect, Severity};
+use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_command::placement::{ClusterLayout, PartitionPlacement, PlacementGoal, ReassignmentPlan};
+use kafkarium_command::values::{LinkSpec, PartitionArg as Named, duration_argument, join_ids};
+use kafkarium_command::{
+    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, CredentialCommand, DiskCommand, ElectCommand,
+    GroupCommand, LinkCommand, ReassignCommand, TopicCommand, TransactionCommand, UserCommand, resolve_selector,
+};
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// With more partitions, no plan is made while the user types.
+const PLANNED_MAX: usize = 5_000;
+
+/// The effects of the loss of some brokers.
+#[derive(Debug, Clone, Default)]
+pub(super) struct OutageImpact {
+    /// Partitions that get another leader.
+    pub(super) moved: usize,
+    /// Partitions without a possible leader.
+    pub(super) leaderless: Vec<String>,
+    /// Partitions with too few in-sync replicas for acks=all.
+    pub(super) below_min_isr: Vec<String>,
+    /// Partitions with fewer in-sync replicas.
+    pub(super) fewer_in_sync: usize,
+    /// Records that only some in-sync replicas have, on leaders that are lost.
+    pub(super) at_risk: u64,
+    /// Partitions that they lead without a report of their logs.
+    pub(super) unreported: usize,
+}
+
+fn predict(severity: Severity, text: impl Into<String>) -> Option<PredictedEffect> {
+    Some(PredictedEffect { severity, text: text.into() })
+}
+
+fn predict_rejection(reason: &str) -> Option<PredictedEffect> {
+    let mut text = reason.to_owned();
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    predict(Severity::Refused, format!("{text}."))
+}
+
+fn count_partitions(count: usize) -> String {
+    format!("{count} partition{}", if count == 1 { "" } else { "s" })
+}
+
+fn moves_are(count: usize) -> String {
+    if count == 1 { "1 move is".to_owned() } else { format!("{count} moves are") }
+}
+
+fn count_replicas(count: usize) -> String {
+    format!("{count} replica{}", if count == 1 { "" } else { "s" })
+}
+
+/// `orders-0`, or `orders-0 and 3 more`.
+fn format_names(format_names: &[String]) -> String {
+    match format_names {
+        [] => String::new(),
+        [only] => only.clone(),
+        [first, others @ ..] => format!("{first} and {} more", others.len()),
+    }
+}
+
+/// The size of a partition's log in bytes, if it is known. A size of 0 for a log with records means that it is not.
+fn log_size(partition: &ObservedPartition) -> Option<u64> {
+    let log_size = partition.replica_reports.iter().map(|replica| replica.size_bytes).max();
+    log_size.filter(|log_size| {
+        *log_size > 0 || partition.replica_reports.iter().all(|replica| replica.log_end == replica.log_start)
+    })
+}
+
+fn bytes(bytes: u64) -> String {
+    bytesize::ByteSize::b(bytes).display().si().to_string()
+}
+
+fn milliseconds(duration: u64) -> String {
+    format_duration(duration)
+}
+
+impl Observer {
+    /// The effect of a command now. `None`: none worth a mention.
+    pub fn predict_effect(&self, command: &Command) -> Option<PredictedEffect> {
+        match command {
+            Command::Kill { who: selector } => self.predict_outage(selector, "dead"),
+            Command::Powerloss { who: selector } => self.predict_outage(selector, "dead"),
+            Command::Suspend { who: selector } => self.predict_outage(selector, "suspended"),
+            Command::Stop { who: selector } => self.predict_outage(selector, "down"),
+            Command::Restart { who: selector } => self.predict_restart(selector),
+            Command::Wipe { who: selector } => self.predict_wipe(selector),
+            Command::Start { who: selector } => self.predict_start(selector),
+            Command::Resume { who: selector } => self.predict_resume(selector),
+            Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_removal(selector),
+            Command::Link(LinkCommand::Cut { link } | LinkCommand::Hold { link }) => self.predict_link_cut(link),
+            Command::Disk(DiskCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
+            Command::Disk(DiskCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
+            Command::Disk(DiskCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
+            Command::User(UserCommand::Scram(CredentialCommand::Remove { .. })) => {
+                predict(Severity::Severe, "The user cannot log in any more. Open connections stay.")
+            }
+            Command::User(UserCommand::Scram(_)) => None,
+            Command::Cert(_) | Command::User(_) => self.predict_access(command),
+            Command::Heal => match self.faults.len() {
+                0 => predict(Severity::Harmless, "There is nothing to heal."),
+                1 => predict(Severity::Harmless, format!("Ends one fault: {}.", self.faults[0].active.text)),
+                faults => {
+                    predict(Severity::Harmless, format!("Ends {faults} faults, and starts brokers that are down."))
+                }
+            },
+            Command::Topic(TopicCommand::Replicate { .. }) => self.predict_moves(command),
+            Command::Topic(topic) => self.predict_topic(topic),
+            Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
+            Command::Elect(ElectCommand::Preferred { partitions }) => self.predict_preferred_election(partitions),
+            Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
+                self.predict_reassignment(partitions, to)
+            }
+            Command::Reassign(ReassignCommand::Cancel { .. }) => match self.partitions.totals().moving {
+                0 => predict(Severity::Harmless, "No reassignment is in progress."),
+                moving => predict(Severity::Harmless, format!("{} under way.", moves_are(moving as usize))),
+            },
+            moving if moving.reassign_options().is_some() => self.predict_moves(moving),
+            expiring if expiring.may_expire_records() => {
+                predict(Severity::Severe, "Records beyond the new limit are then deleted for good.")
+            }
+            Command::Group(group) => self.predict_group(group),
+            Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => self.predict_abort(id),
+            Command::Acl(AclCommand::Add(change)) if change.deny => {
+                predict(Severity::Notice, "Clients that do this are refused from then on.")
+            }
+            Command::Acl(AclCommand::Remove(change)) if change.deny => {
+                predict(Severity::Notice, "What this ACL denied is allowed again where another one allows it.")
+            }
+            Command::Acl(AclCommand::Remove(_)) => {
+                predict(Severity::Severe, "Clients that need this ACL are refused from then on.")
+            }
+            _ => None,
+        }
+    }
+
+    fn predict_access(&self, command: &Command) -> Option<PredictedEffect> {
+        if !self.setup.can.secure {
+            return predict(Severity::Refused, "The cluster is not secured. Start it with --secure.");
+        }
+        match command {
+            Command::Cert(CertCommand::Expire { who: selector }) => match self.resolve_brokers(selector) {
+                Ok(ids) => predict(
+                    Severity::Notice,
+                    format!("New TLS connections to {} fail. Open ones continue.", join_ids(&ids)),
+                ),
+                Err(reason) => predict_rejection(&reason),
+            },
+            Command::User(UserCommand::Lock { name } | UserCommand::Password { name }) => {
+                predict(Severity::Notice, format!("New logins of {name} fail. Open connections continue."))
+            }
+            _ => predict(Severity::Harmless, "New connections succeed."),
+        }
+    }
+
+    fn predict_group(&self, command: &GroupCommand) -> Option<PredictedEffect> {
+        let (name, topic) = match command {
+            GroupCommand::Reset { name, topic, .. } => (name, Some(topic)),
+            GroupCommand::Delete { name } => (name, None),
+            GroupCommand::List | GroupCommand::Describe { .. } => return None,
+        };
+        if !command.is_mutating() {
+            return predict(Severity::Harmless, "Shows what would change; --execute does it.");
+        }
+        let known = self.coordinated.group(&self.liveness, name);
+        if let Some(group) = known.filter(|group| group.members > 0) {
+            return predict(
+                Severity::Refused,
+                format!("{name} has {}: stop them first.", format_member_count(group.members)),
+            );
+        }
+        let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);
+        match (topic, known) {
+            (None, None) => predict(Severity::Refused, format!("There is no group {name}.")),
+            (None, Some(group)) => match group.committed.values().sum() {
+                // Offsets of topics without the right to describe them are not returned.
+                0 if self.is_attached => predict(Severity::Severe, format!("This removes the group {name}.")),
+                all => predict(
+                    Severity::Severe,
+                    format!("This removes what {name} has committed for {}.", count_partitions(all)),
+                ),
+            },
+            (Some(topic), _) if self.image.topic_by_name(topic).is_none() => {
+                predict(Severity::Refused, format!("There is no topic {topic}."))
+            }
+            (Some(topic), _) if committed(topic) == 0 => {
+                predict(Severity::Harmless, format!("{name} has committed nothing for {topic} yet."))
+            }
+            (Some(topic), _) => {
+                let all = count_partitions(committed(topic));
+                predict(Severity::Severe, format!("What {name} has committed for {all} of {topic} is overwritten."))
+            }
+        }
+    }
+
+    fn predict_abort(&self, id: &str) -> Option<PredictedEffect> {
+        match self.coordinated.transaction(&self.liveness, id) {
+            // An attached cluster is asked for transactions only while they are in view.
+            None if self.is_attached => None,
+            None => predict(Severity::Refused, format!("There is no transactional id {id}.")),
+            Some(known) if !known.is_open => predict(Severity::Refused, format!("No transaction of {id} is open.")),
+            Some(known) => {
+                let all = count_partitions(known.partitions);
+                predict(Severity::Severe, format!("Readers skip what {id} wrote to {all}, and its producer is fenced."))
+            }
+        }
+    }
+
+    fn is_up(&self, broker: BrokerId) -> bool {
+        matches!(liveness_of(&self.liveness, broker), Liveness::Up { .. })
+    }
+
+    /// The effects if these brokers were lost.
+    pub(super) fn outage_impact(&self, down: &[BrokerId]) -> OutageImpact {
+        let mut impact = OutageImpact::default();
+        let stays = |broker: &&BrokerId| !down.contains(broker) && self.is_up(**broker);
+        for partition in self.partitions.iter() {
+            let state = &partition.state;
+            if !state.replicas.iter().any(|broker| down.contains(broker)) {
+                continue;
+            }
+            let Some(leader) = partition.leader(&self.liveness) else { continue };
+            let in_sync = state.isr.iter().filter(stays).count();
+            if down.contains(&leader) {
+                match (partition.report_of(leader), partition.high_watermark) {
+                    (Some(replica), Some(watermark)) => {
+                        impact.at_risk += u64::try_from(replica.log_end - watermark).unwrap_or(0);
+                    }
+                    _ => impact.unreported += 1,
+                }
+                if in_sync > 0 || state.elr.iter().any(|broker| stays(&broker)) {
+                    impact.moved += 1;
+                } else {
+                    impact.leaderless.push(partition.name.to_string());
+                    continue;
+                }
+            }
+            let before = state.isr.iter().filter(|broker| self.is_up(**broker)).count();
+            if in_sync < partition.min_isr as usize && before >= partition.min_isr as usize {
+                impact.below_min_isr.push(partition.name.to_string());
+            }
+            impact.fewer_in_sync += usize::from(in_sync < before);
+        }
+        impact.leaderless.sort();
+        impact.below_min_isr.sort();
+        impact
+    }
+
+    /// How many voters would be up and reach one another, how many there are, and how many are needed.
+    pub(super) fn voters_without(&self, down: &[BrokerId]) -> (usize, usize, usize) {
+        let voters = self.voters();
+        let up: Vec<BrokerId> =
+            voters.iter().copied().filter(|voter| !down.contains(voter) && self.is_up(*voter)).collect();
+        let reached =
+            |one: &BrokerId| up.iter().filter(|other| one == *other || !self.is_cut_between(*one, **other)).count();
+        (up.iter().map(reached).max().unwrap_or(0), voters.len(), voters.len() / 2 + 1)
+    }
+
+    fn predict_outage(&self, selector: &BrokerSelector, already: &str) -> Option<PredictedEffect> {
+        let down = match self.resolve_brokers(selector) {
+            Ok(down) => down,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        if let Some(broker) = down
+            .iter()
+            .filter_map(|id| self.brokers.get(id))
+            .find(|broker| broker.state.is_dead() || (already == "suspended" && broker.state == BrokerState::Suspended))
+        {
+            let already = if broker.state.is_dead() { "dead" } else { already };
+            return predict(Severity::Refused, format!("Broker {} is {already} already.", broker.id));
+        }
+        let impact = self.outage_impact(&down);
+        let (up, voters, needed) = self.voters_without(&down);
+        let had_quorum = self.voters_without(&[]).0 >= needed;
+        let mut sentences = Vec::new();
+        let mut severity = Severity::Notice;
+        if had_quorum && up < needed && voters > 0 {
+            severity = Severity::Severe;
+            // The command is shown beside it: a narrow terminal has no room to repeat it.
+            sentences.push(format!("Leaves {up} of {voters} voters: no controller until one returns."));
+        }
+        if !impact.leaderless.is_empty() {
+            severity = Severity::Severe;
+            let have = if impact.leaderless.len() == 1 { "has" } else { "have" };
+            sentences.push(format!("{} then {have} no leader.", format_names(&impact.leaderless)));
+        }
+        if !impact.below_min_isr.is_empty() {
+            severity = Severity::Severe;
+            let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
+            sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
+        }
+        if impact.moved > 0 {
+            let get = if impact.moved == 1 { "gets a new leader" } else { "get new leaders" };
+            let controller = self.controller.is_some_and(|controller| down.contains(&controller));
+            let and = if controller && up >= needed { "; the controller moves too" } else { "" };
+            sentences.push(format!("{} {get}{and}.", count_partitions(impact.moved)));
+        } else if sentences.is_empty() && self.controller.is_some_and(|controller| down.contains(&controller)) {
+            sentences.push("The controller moves to another voter.".to_owned());
+        }
+        if sentences.is_empty() && impact.fewer_in_sync > 0 {
+            let are = if impact.fewer_in_sync == 1 { "is" } else { "are" };
+            sentences.push(format!(
+                "It leads nothing; {} {are} then under-replicated.",
+                count_partitions(impact.fewer_in_sync)
+            ));
+        }
+        if sentences.is_empty() {
+            return predict(Severity::Harmless, "No partition needs it.");
+        }
+        sentences.truncate(2);
+        predict(severity, sentences.join(" "))
+    }
+
+    fn predict_restart(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+        let brokers = match self.resolve_brokers(selector) {
+            Ok(brokers) => brokers,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        let up: Vec<BrokerId> = brokers.iter().copied().filter(|broker| self.is_up(*broker)).collect();
+        let worst = up.iter().map(|broker| self.outage_impact(&[*broker]));
+        let stuck =
+            worst.flat_map(|impact| [impact.leaderless, impact.below_min_isr].concat()).collect::<BTreeSet<_>>();
+        if !stuck.is_empty() {
+            let stuck: Vec<String> = stuck.into_iter().collect();
+            return predict(Severity::Severe, format!("{} cannot be written until it is back.", format_names(&stuck)));
+        }
+        match up.len() {
+            0 if self.predict_failed_start(&brokers).is_some() => self.predict_failed_start(&brokers),
+            0 => predict(Severity::Harmless, format!("Starts {}.", join_ids(&brokers))),
+            1 => predict(Severity::Notice, "Its leaders move first, and it catches up when it is back."),
+            count => predict(Severity::Notice, format!("{count} brokers go down one after the other and come back.")),
+        }
+    }
+
+    fn predict_wipe(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+        let down = match self.resolve_brokers(selector) {
+            Ok(down) => down,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        let (intact, voters, needed) = self.voters_without(&down);
+        if intact < needed && self.voters().iter().any(|voter| down.contains(voter)) {
+            let reason = format!("{intact} of {voters} voters would be intact and {needed} are needed");
+            return predict_rejection(&reason);
+        }
+        let only = self.sole_replica_partitions(&down);
+        match only.as_slice() {
+            [] => predict(Severity::Notice, "Every record it has is on another broker; it fetches all of them again."),
+            only => predict(
+                Severity::Severe,
+                format!("It has the last complete replica of {}: records are lost.", format_names(only)),
+            ),
+        }
+    }
+
+    /// Partitions with complete replicas on these brokers only.
+    fn sole_replica_partitions(&self, brokers: &[BrokerId]) -> Vec<String> {
+        let is_only = |partition: &&ObservedPartition| {
+            let state = &partition.state;
+            let complete = if state.isr.is_empty() { &state.elr } else { &state.isr };
+            !complete.is_empty() && complete.iter().all(|broker| brokers.contains(broker))
+        };
+        let mut only: Vec<String> =
+            self.partitions.iter().filter(is_only).map(|partition| partition.name.to_string()).collect();
+        only.sort();
+        only
+    }
+
+    fn predict_start(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+        let brokers = match self.resolve_brokers(selector) {
+            Ok(brokers) => brokers,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        if brokers.is_empty() {
+            return predict_rejection("no broker is down");
+        }
+        if let Some(up) = brokers.iter().find(|id| self.brokers.get(id).is_some_and(|b| !b.host_state.is_dead())) {
+            return predict(Severity::Refused, format!("Broker {up} is up already."));
+        }
+        if let Some(failure) = self.predict_failed_start(&brokers) {
+            return Some(failure);
+        }
+        let shares = brokers.iter().map(|broker| self.partitions.broker_load(*broker));
+        let (copies, records) = shares.fold((0, 0), |(copies, records), share| {
+            (copies + share.lagging as usize, records + share.lagging_records)
+        });
+        match copies {
+            0 => predict(Severity::Harmless, "Its replicas are complete: it is in sync as soon as it is up."),
+            copies => {
+                predict(Severity::Harmless, format!("It fetches {records} records in {}.", count_partitions(copies)))
+            }
+        }
+    }
+
+    /// A broker that would end again at once, because the disk fault that ended it is still active.
+    fn predict_failed_start(&self, brokers: &[BrokerId]) -> Option<PredictedEffect> {
+        let is_broken = |id: &&BrokerId| {
+            let chips = self.brokers.get(id).map_or(&[][..], |broker| &broker.chips);
+            chips.iter().any(|chip| chip.kind == FaultKind::Disk)
+        };
+        let id = brokers.iter().find(is_broken)?;
+        predict(Severity::Notice, format!("It ends again at once: its disk takes nothing. First disk heal {id}, or H."))
+    }
+
+    fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+        let brokers = match self.resolve_brokers(selector) {
+            Ok(brokers) => brokers,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        let is_running = |id: &&BrokerId| self.brokers.get(id).is_some_and(|b| b.host_state != BrokerState::Suspended);
+        match brokers.iter().find(is_running) {
+            Some(running) => predict(Severity::Refused, format!("Broker {running} is not suspended.")),
+            None => None,
+        }
+    }
+
+    fn predict_removal(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+        let down = match self.resolve_brokers(selector) {
+            Ok(down) => down,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        if let Some(voter) = self.voters().into_iter().find(|voter| down.contains(voter)) {
+            return predict(Severity::Refused, format!("Broker {voter} votes in the metadata quorum."));
+        }
+        match down.iter().map(|broker| self.partitions.broker_load(*broker).replicas as usize).sum() {
+            0 => predict(Severity::Notice, "It holds nothing; its id is free again."),
+            copies => {
+                predict(Severity::Refused, format!("It holds {}: `reassign start` moves them.", count_replicas(copies)))
+            }
+        }
+    }
+
+    /// The effect if the controller no longer reaches a majority of the voters, and the others still do.
+    fn predict_controller_isolation(&self, is_cut: impl Fn(BrokerId, BrokerId) -> bool) -> Option<PredictedEffect> {
+        let controller = self.controller?;
+        let is_left = |voter: &&BrokerId| {
+            let is_parted = is_cut(controller, **voter) || self.is_cut_between(controller, **voter);
+            **voter == controller || (self.is_up(**voter) && !is_parted)
+        };
+        let (others, _, needed) = self.voters_without(&[controller]);
+        if others < needed || self.voters().iter().filter(is_left).count() >= needed {
+            return None;
+        }
+        let after = milliseconds(self.setup.cluster.broker_session_timeout_ms);
+        let text = format!(
+            "Controller {controller} reaches no majority then: another is elected and fences it after {after}; what it leads moves."
+        );
+        predict(Severity::Notice, text)
+    }
+
+    fn predict_link_cut(&self, link: &LinkSpec) -> Option<PredictedEffect> {
+        let links: BTreeSet<(BrokerId, BrokerId)> = link.directed().into_iter().collect();
+        let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
+        if let Some(unknown) = ends.find(|id| !self.brokers.contains_key(id)) {
+            return predict(Severity::Refused, format!("There is no broker {unknown}."));
+        }
+        // A fetch needs both directions, for the request and the response.
+        let is_cut = |a: BrokerId, b: BrokerId| links.contains(&(a, b)) || links.contains(&(b, a));
+        if let Some(after) = self.predict_controller_isolation(is_cut) {
+            return Some(after);
+        }
+        let mut impact = OutageImpact::default();
+        for partition in self.partitions.iter() {
+            let Some(leader) = partition.leader(&self.liveness) else { continue };
+            let lost = partition.state.isr.iter().filter(|broker| is_cut(leader, **broker)).count();
+            impact.fewer_in_sync += usize::from(lost > 0);
+            let left = partition.state.isr.len() - lost;
+            if lost > 0 && left < partition.min_isr as usize {
+                impact.below_min_isr.push(partition.name.to_string());
+            }
+        }
+        let cluster = &self.setup.cluster;
+        let fenced = self.controller.and_then(|controller| {
+            self.brokers.keys().copied().find(|broker| is_cut(controller, *broker) && self.is_up(*broker))
+        });
+        let mut sentences = Vec::new();
+        if let Some(fenced) = fenced {
+            let after = milliseconds(cluster.broker_session_timeout_ms);
+            sentences.push(format!("Broker {fenced} loses the controller: fenced after {after}."));
+        }
+        impact.below_min_isr.sort();
+        if !impact.below_min_isr.is_empty() {
+            let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
+            sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
+        } else if impact.fewer_in_sync > 0 {
+            let after = milliseconds(cluster.replica_lag_time_max_ms);
+            let over = count_partitions(impact.fewer_in_sync);
+            sentences.push(format!("{over} replicate over it: followers leave the ISR after {after}."));
+        }
+        let unreachable: BTreeSet<BrokerId> = links
+            .iter()
+            .filter_map(|(from, to)| match (*from == CLIENTS, *to == CLIENTS) {
+                (true, _) => Some(*to),
+                (_, true) => Some(*from),
+                _ => None,
+            })
+            .collect();
+        let led: usize = unreachable.iter().map(|broker| self.partitions.broker_load(*broker).leaders as usize).sum();
+        if !unreachable.is_empty() && sentences.len() < 2 {
+            let over = if led == 0 {
+                "no partition is led there".to_owned()
+            } else {
+                format!("{} led there", count_partitions(led))
+            };
+            sentences.push(format!("Clients wait in silence until their own timeouts: {over}, no leader moves."));
+        }
+        let severity = if impact.below_min_isr.is_empty() { Severity::Notice } else { Severity::Severe };
+        if sentences.is_empty() {
+            return predict(Severity::Harmless, "Nothing replicates over it now.");
+        }
+        predict(severity, sentences.join(" "))
+    }
+
+    fn predict_slow_disk(&self, selector: &BrokerSelector, by: Duration) -> Option<PredictedEffect> {
+        let slow = match self.resolve_brokers(selector) {
+            Ok(slow) => slow,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        let waits = |partition: &&ObservedPartition| partition.state.isr.iter().any(|broker| slow.contains(broker));
+        match self.partitions.iter().filter(waits).count() {
+            0 => predict(Severity::Harmless, "No partition waits for it."),
+            count => {
+                let wait = if count == 1 { "waits" } else { "wait" };
+                let by = duration_argument(by);
+                predict(
+                    Severity::Notice,
+                    format!("Acknowledgements with acks=all of {} {wait} {by} longer.", count_partitions(count)),
+                )
+            }
+        }
+    }
+
+    fn predict_topic(&self, command: &TopicCommand) -> Option<PredictedEffect> {
+        let find = |name: &str| self.image.topic_by_name(name);
+        let missing = |name: &str| predict(Severity::Refused, format!("There is no topic {name}."));
+        match command {
+            TopicCommand::Create { name, .. } if find(name).is_some() => {
+                predict(Severity::Refused, format!("There is a topic {name} already."))
+            }
+            TopicCommand::Create { replicas: Some(replicas), .. } => {
+                // Brokers that are down count: they create their replicas when they are back.
+                let (known, requested) = (self.brokers.len(), usize::try_from(*replicas).unwrap_or(0));
+                (requested > known).then(|| {
+                    predict(
+                        Severity::Refused,
+                        format!("{requested} replicas need {requested} brokers and there are {known}."),
+                    )
+                })?
+            }
+            TopicCommand::Delete { name } => {
+                let Some(topic) = find(name) else { return missing(name) };
+                let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
+                let size = known.map(log_size).sum::<Option<u64>>();
+                let records = size.map_or("all their records".to_owned(), |size| format!("{} of records", bytes(size)));
+                predict(
+                    Severity::Severe,
+                    format!("This removes {} and {records}.", count_partitions(topic.partitions.len())),
+                )
+            }
+            TopicCommand::Alter { name, partitions: Some(requested), .. } => {
+                let Some(topic) = find(name) else { return missing(name) };
+                let have = topic.partitions.len();
+                if usize::try_from(*requested).unwrap_or(0) <= have {
+                    return predict(
+                        Severity::Refused,
+                        format!("{name} has {have} partitions, and they can only grow."),
+                    );
+                }
+                predict(
+                    Severity::Notice,
+                    "Keys go to other partitions from then on; their order holds only within one.",
+                )
+            }
+            TopicCommand::DeleteRecords { partition, before } => {
+                let Some(known) = self.find_partition(partition) else {
+                    return predict(Severity::Refused, format!("There is no partition {partition}."));
+                };
+                let replica = known.report_of(known.leader(&self.liveness)?)?;
+                let until = before.or(known.high_watermark)?;
+                let down = until.min(replica.log_end) - replica.log_start;
+                (down > 0).then(|| predict(Severity::Severe, format!("This removes {down} records of {partition}.")))?
+            }
+            _ => None,
+        }
+    }
+
+    fn predict_unclean_election(&self, named: &[Named]) -> Option<PredictedEffect> {
+        let mut lost = Vec::new();
+        for name in named {
+            let Some(partition) = self.find_partition(name) else {
+                return predict(Severity::Refused, format!("There is no partition {name}."));
+            };
+            if partition.leader(&self.liveness).is_some() {
+                continue;
+            }
+            // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
+            let state = &partition.state;
+            let is_up = state.replicas.iter().any(|broker| self.is_up(*broker));
+            let last_known = state.last_known_elr.first().filter(|_| state.isr.is_empty() && state.elr.is_empty());
+            let mut candidates = last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
+            let best = candidates.find_map(|broker| partition.report_of(*broker));
+            let (Some(best), Some(watermark)) = (best, partition.high_watermark) else {
+                return match is_up {
+                    true => predict(Severity::Severe, format!("How many records of {name} are lost is not known.")),
+                    false => predict(Severity::Refused, format!("No replica of {name} is up.")),
+                };
+            };
+            let records = (watermark - best.log_end).max(0);
+            lost.push((name, best.broker, records));
+        }
+        match lost.as_slice() {
+            [] => predict(Severity::Harmless, "They have leaders: nothing happens."),
+            [(name, broker, 0)] => {
+                predict(Severity::Notice, format!("{broker} leads {name} and has every committed record."))
+            }
+            [(name, broker, records)] => {
+                predict(Severity::Severe, format!("{broker} leads {name}, and {records} committed records are lost."))
+            }
+            several => {
+                let records: i64 = several.iter().map(|(_, _, records)| *records).sum();
+                let count = count_partitions(several.len());
+                predict(Severity::Severe, format!("{count} get leaders, and {records} committed records are lost."))
+            }
+        }
+    }
+
+    fn predict_preferred_election(&self, named: &[Named]) -> Option<PredictedEffect> {
+        let is_named = |partition: &ObservedPartition| {
+            named.is_empty() || named.iter().any(|name| partition.name.to_string() == name.to_string())
+        };
+        let moves = |partition: &&ObservedPartition| {
+            let preferred = partition.state.preferred_leader();
+            is_named(partition)
+                && partition.state.leader != preferred
+                && preferred.is_some_and(|broker| self.is_up(broker) && partition.state.isr.contains(&broker))
+        };
+        match self.partitions.iter().filter(moves).count() {
+            0 => predict(Severity::Harmless, "Every preferred replica that is in sync leads already."),
+            1 => predict(Severity::Harmless, "1 partition moves its leader."),
+            count => predict(Severity::Harmless, format!("{count} partitions move their leaders.")),
+        }
+    }
+
+    /// The partitions to move, and the brokers that can take them.
+    fn placement(&self) -> ClusterLayout {
+        let placed = |partition: &ObservedPartition| {
+            let state = &partition.state;
+            let stays = |broker: &&BrokerId| !state.removing.contains(broker);
+            let leader = partition.leader(&self.liveness);
+            let size = leader.and_then(|leader| partition.report_of(leader));
+            PartitionPlacement {
+                partition: Named { topic: partition.name.topic.to_string(), partition: partition.name.partition },
+                replicas: state.replicas.iter().filter(stays).copied().collect(),
+                in_sync: state.isr.iter().filter(stays).copied().collect(),
+                leader,
+                // A size of 0 for a log with records means that the size is not known.
+                size_bytes: size
+                    .filter(|replica| replica.size_bytes > 0 || replica.log_end == replica.log_start)
+                    .map(|replica| replica.size_bytes),
+            }
+        };
+        let mut partitions: Vec<PartitionPlacement> = self.partitions.iter().map(placed).collect();
+        partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
+        let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
+        ClusterLayout { brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(), partitions }
+    }
+
+    /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
+    fn predict_moves(&self, command: &Command) -> Option<PredictedEffect> {
+        if self.partitions.len() > PLANNED_MAX {
+            return predict(Severity::Notice, "With --plan it shows what would move.");
+        }
+        let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
+            Ok(command) => command,
+            Err(reason) => return predict_rejection(&reason),
+        };
+        let (request, moving) = PlacementGoal::from_command(&command)?;
+        let placement = self.placement();
+        let plan = match placement.plan(&request) {
+            Ok(moves) => ReassignmentPlan::new(moves, moving).with_obstacles(&placement),
+            Err(reason) => return predict_rejection(&reason),
+        };
+        let severity = if plan.new_replica_count() == 0 { Severity::Harmless } else { Severity::Notice };
+        predict(severity, plan.summary().join(" "))
+    }
+
+    fn predict_reassignment(&self, named: &[Named], to: &[BrokerId]) -> Option<PredictedEffect> {
+        if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id)) {
+            return predict(Severity::Refused, format!("There is no broker {unknown}."));
+        }
+        let (mut copied, mut unreported) = (0, 0);
+        for name in named {
+            let Some(partition) = self.find_partition(name) else {
+                return predict(Severity::Refused, format!("There is no partition {name}."));
+            };
+            let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
+            match log_size(partition) {
+                Some(size) => copied += size * new as u64,
+                None => unreported += new,
+            }
+        }
+        match copied {
+            _ if unreported > 0 => predict(
+                Severity::Notice,
+                format!("{} are copied to {}. Their size is not known.", count_replicas(unreported), join_ids(to)),
+            ),
+            0 => predict(Severity::Harmless, "Nothing has to be copied."),
+            copied => predict(Severity::Notice, format!("{} are copied to {}.", bytes(copied), join_ids(to))),
+        }
+    }
+}

@@ -1,0 +1,320 @@
+//! The effects of a command as a list, and the details of a link, from the same snapshots on every host.
+//!
+//! Invariants: the effects are counted, never estimated. A broker without a recent report is listed as such, so a short
+//! list means few effects, not missing data.
+//!
+//! Not here: the short prediction (`forecast`), and the display.
+
+use super::broker::ObservedBroker;
+use super::forecast::OutageImpact;
+use super::meter::RateMeter;
+use super::{HostNote, Observer};
+use crate::view::{
+    CommandImpact, FaultKind, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic,
+    LinkView, Severity,
+};
+use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
+use kafkarium_command::values::duration_argument;
+use kafkarium_command::{BrokerSelector, Command, DiskCommand, parse_line};
+use kafkarium_engine::observe::EventId;
+use kafkarium_protocol::ids::BrokerId;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The maximum age of a broker's report that counts as present, in milliseconds.
+const FRESH_MS: u64 = 2_000;
+
+/// The present state of a link, as its host reports it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkReport {
+    /// Sender and receiver.
+    pub link: Link,
+    /// The faults that are set on it.
+    pub faults: LinkFaults,
+    /// How many messages it holds.
+    pub held: usize,
+    /// Messages that were lost on it since it was last healthy.
+    pub lost: u64,
+    /// Messages and bytes that were sent on it so far; `None` if they are not counted.
+    pub passed: Option<(u64, u64)>,
+}
+
+/// The last report of a link, and its rates.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct ObservedLink {
+    report: LinkReport,
+    messages: RateMeter,
+    bytes: RateMeter,
+}
+
+/// How a broker is lost.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum OutageKind {
+    /// At once, and other brokers notice.
+    Killed,
+    /// At once: data that was not synced is lost.
+    PowerLoss,
+    /// By a controlled shutdown: its leaders move first.
+    ControlledShutdown,
+    /// Its process remains, but does not answer.
+    Suspended,
+}
+
+fn point(kind: ImpactKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ImpactPoint {
+    ImpactPoint { kind, count: count.into(), text: text.into() }
+}
+
+/// `partition gets`, `partitions get`.
+fn partitions(count: usize, one: &str, more: &str) -> String {
+    if count == 1 { format!("partition {one}") } else { format!("partitions {more}") }
+}
+
+/// `: orders-0`, `: orders-0 and 3 more`.
+fn named(names: &[String]) -> String {
+    match names {
+        [] => String::new(),
+        [only] => format!(": {only}"),
+        [first, others @ ..] => format!(": {first} and {} more", others.len()),
+    }
+}
+
+impl Observer {
+    /// The data of the Faults screen.
+    pub(super) fn faults_view(&self, request: &FaultsRequest) -> FaultsView {
+        let outlook = |line: &String| CommandImpact { line: line.clone(), points: self.impact_points(line) };
+        FaultsView {
+            link: request.link.filter(|(from, to)| from != to).map(|link| self.link_view(link)),
+            impact: request.line.as_ref().map(outlook),
+        }
+    }
+
+    fn impact_points(&self, line: &str) -> Vec<ImpactPoint> {
+        let Ok(command) = parse_line(line) else { return vec![point(ImpactKind::Unknown, None, "not known")] };
+        let effect = self.predict_effect(&command);
+        let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == Severity::Refused);
+        let kind = match &command {
+            Command::Kill { who: selector }
+            | Command::Disk(DiskCommand::Full { who: selector } | DiskCommand::Fail { who: selector })
+            | Command::Wipe { who: selector } => Some((selector, OutageKind::Killed)),
+            Command::Powerloss { who: selector } => Some((selector, OutageKind::PowerLoss)),
+            Command::Suspend { who: selector } => Some((selector, OutageKind::Suspended)),
+            Command::Stop { who: selector } | Command::Restart { who: selector } => {
+                Some((selector, OutageKind::ControlledShutdown))
+            }
+            _ => None,
+        };
+        let down = kind.and_then(|(selector, kind)| Some((self.resolve_if_up(selector)?, kind)));
+        match (down, effect) {
+            (Some((down, kind)), _) if !is_refused => self.outage_points(&down, kind),
+            (_, Some(effect)) => vec![point(ImpactKind::Other(effect.severity), None, effect.text)],
+            (_, None) => vec![point(ImpactKind::Unknown, None, "not known")],
+        }
+    }
+
+    /// The brokers that an argument means, if all of them are up.
+    fn resolve_if_up(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
+        let brokers = self.resolve_brokers(selector).ok()?;
+        let is_down = |id: &BrokerId| self.brokers.get(id).is_none_or(|broker| broker.state.is_dead());
+        (!brokers.iter().any(is_down)).then_some(brokers)
+    }
+
+    fn outage_points(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ImpactPoint> {
+        let impact = self.outage_impact(down);
+        let mut points = partition_points(&impact, kind);
+        points.extend(self.quorum_point(down));
+        match kind {
+            OutageKind::PowerLoss => {
+                points.push(point(
+                    ImpactKind::Unknown,
+                    None,
+                    "data that it has not synced is lost; the amount is unknown",
+                ));
+            }
+            OutageKind::Suspended => {
+                let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
+                let text = format!("no broker notices: it is fenced after {}", duration_argument(session));
+                points.push(point(ImpactKind::Other(Severity::Notice), None, text));
+            }
+            OutageKind::Killed | OutageKind::ControlledShutdown => {}
+        }
+        points.extend(self.unknown_points(down, &impact));
+        if points.is_empty() {
+            points.push(point(ImpactKind::Other(Severity::Harmless), None, "no partition needs it"));
+        }
+        points
+    }
+
+    fn quorum_point(&self, down: &[BrokerId]) -> Option<ImpactPoint> {
+        let (up, voters, needed) = self.voters_without(down);
+        let had_quorum = self.voters_without(&[]).0 >= needed;
+        if had_quorum && up < needed && voters > 0 {
+            let text = format!("no controller: quorum keeps {up} of {voters}");
+            return Some(point(ImpactKind::NoQuorum, None, text));
+        }
+        let moves = self.controller.is_some_and(|controller| down.contains(&controller));
+        moves.then(|| point(ImpactKind::Quorum, None, format!("controller moves; {up} of {voters} voters up")))
+    }
+
+    /// What is not known, and why.
+    fn unknown_points(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactPoint> {
+        if self.image_from.is_none() {
+            return vec![point(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
+        }
+        let mut points = Vec::new();
+        if impact.unreported > 0 {
+            let text = format!(
+                "{} of which it has reported nothing: not known",
+                partitions(impact.unreported, "", "").trim_end()
+            );
+            points.push(point(ImpactKind::Unknown, impact.unreported as u64, text));
+        }
+        for broker in down.iter().filter_map(|id| self.brokers.get(id)) {
+            let age_ms = self.moment.at_ms.saturating_sub(broker.snapshot_at_ms);
+            if age_ms > FRESH_MS {
+                let text = format!(
+                    "{} has reported nothing for {}: the rest is not known",
+                    broker.id,
+                    duration_argument(Duration::from_secs(age_ms / 1_000))
+                );
+                points.push(point(ImpactKind::Unknown, None, text));
+            }
+        }
+        points
+    }
+
+    fn link_view(&self, (from, to): Link) -> LinkView {
+        let report = self.links.get(&(from, to)).map(|link| &link.report);
+        let faults = report.map_or(LinkFaults::default(), |report| report.faults);
+        let acting = self.faults.iter().filter(|fault| fault.active.links.contains(&(from, to)));
+        let since_ms = acting.clone().map(|fault| fault.active.since_ms).min();
+        let (copies, reverse) = (self.replication_between(from, to), self.replication_between(to, from));
+        // The plan of a simulation can cut links too: only the list of faults has those.
+        let stops = |link: Link| {
+            let of_link = self.faults.iter().filter(move |fault| fault.active.links.contains(&link));
+            let is_cut = of_link.clone().any(|fault| fault.active.kind == FaultKind::Cut);
+            let is_held = self.links.get(&link).is_some_and(|link| link.report.faults.is_held);
+            (is_cut || is_held).then(|| of_link.map(|fault| fault.active.since_ms).min()).flatten()
+        };
+        let is_copied = copies.in_sync > 0 || reverse.in_sync > 0;
+        let stopped_ms = [stops((from, to)), stops((to, from))].into_iter().flatten().min().filter(|_| is_copied);
+        let lag_time_max_ms = self.setup.cluster.replica_lag_time_max_ms;
+        let is_cut = acting.clone().any(|fault| fault.active.kind == FaultKind::Cut);
+        LinkView {
+            ends: (from, to),
+            faults: LinkFaults { is_cut: faults.is_cut || is_cut, ..faults },
+            held: report.map_or(0, |report| report.held),
+            since_ms,
+            lost: report.map_or(0, |report| report.lost),
+            traffic: self.link_traffic((from, to)),
+            copies,
+            reverse_copies: reverse,
+            from_controller: self.controller == Some(from),
+            to_controller: self.controller == Some(to),
+            leaves_isr_at_ms: stopped_ms.map(|since| since + lag_time_max_ms),
+            lag_time_max_ms,
+        }
+    }
+
+    /// The traffic of a link, if its host counts it. The bytes of clients come from the brokers.
+    fn link_traffic(&self, link: Link) -> Option<LinkTraffic> {
+        let rates = |id: BrokerId| self.brokers.get(&id).map(ObservedBroker::rates);
+        let of_clients = match link {
+            (CLIENTS, broker) => rates(broker).map(|(bytes_in, _)| bytes_in),
+            (broker, CLIENTS) => rates(broker).map(|(_, bytes_out)| bytes_out),
+            _ => None,
+        };
+        if let Some(bytes) = of_clients {
+            return Some(LinkTraffic { messages: None, bytes, over_ms: 1_000 });
+        }
+        let link = self.links.get(&link).filter(|link| link.report.passed.is_some())?;
+        let (messages, bytes) = (link.messages.per_second(), link.bytes.per_second());
+        Some(LinkTraffic { messages: Some(messages), bytes, over_ms: 1_000 })
+    }
+
+    /// Partitions that one broker leads and another replicates.
+    fn replication_between(&self, leader: BrokerId, follower: BrokerId) -> LinkReplication {
+        let mut copies = LinkReplication::default();
+        if leader == CLIENTS || follower == CLIENTS {
+            return copies;
+        }
+        for partition in self.partitions.iter() {
+            let state = &partition.state;
+            if state.leader != Some(leader) || !state.replicas.contains(&follower) {
+                continue;
+            }
+            copies.partitions += 1;
+            copies.in_sync += u32::from(state.isr.contains(&follower));
+            copies.behind += partition.replica_lag(follower).0;
+        }
+        copies
+    }
+
+    /// Adds a fact about faults of links, which are a problem of the brokers at both ends.
+    pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostNote) -> EventId {
+        let event = self.record_host_event(note);
+        self.events.set_link_ends(self.events.last_id(), ends.iter().copied().filter(|end| *end != CLIENTS).collect());
+        event
+    }
+
+    /// Whether one of two brokers cannot reach the other.
+    pub(super) fn is_cut_between(&self, one: BrokerId, other: BrokerId) -> bool {
+        let is_cut = |link: Link| self.links.get(&link).is_some_and(|observed| observed.report.faults.is_cut);
+        is_cut((one, other)) || is_cut((other, one))
+    }
+
+    /// Sets the faults and the traffic of links.
+    pub fn set_links(&mut self, reports: Vec<LinkReport>) {
+        let at_ms = self.moment.at_ms;
+        let mut before = std::mem::take(&mut self.links);
+        for report in reports {
+            let (mut messages, mut bytes) =
+                before.remove(&report.link).map(|observed| (observed.messages, observed.bytes)).unwrap_or_default();
+            if let Some(passed) = report.passed {
+                messages.record(at_ms, passed.0);
+                bytes.record(at_ms, passed.1);
+            }
+            self.links.insert(report.link, ObservedLink { report, messages, bytes });
+        }
+    }
+}
+
+fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactPoint> {
+    let mut points = Vec::new();
+    let until = if kind == OutageKind::ControlledShutdown { " until it is back" } else { "" };
+    if impact.moved > 0 {
+        let text = match kind {
+            OutageKind::ControlledShutdown => {
+                partitions(impact.moved, "moves its leader first", "move their leaders first")
+            }
+            _ => partitions(impact.moved, "gets a new leader", "get a new leader"),
+        };
+        points.push(point(ImpactKind::NewLeader, impact.moved as u64, text));
+    }
+    if !impact.leaderless.is_empty() {
+        let count = impact.leaderless.len();
+        let text = partitions(count, "loses its last in-sync replica", "lose their last in-sync replica");
+        points.push(point(ImpactKind::Offline, count as u64, format!("{text}{}", named(&impact.leaderless))));
+    }
+    if !impact.below_min_isr.is_empty() {
+        let count = impact.below_min_isr.len();
+        let text = partitions(count, "drops below min ISR", "drop below min ISR");
+        points.push(point(ImpactKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
+    }
+    if impact.fewer_in_sync > 0 {
+        let text = partitions(impact.fewer_in_sync, "is", "are");
+        points.push(point(
+            ImpactKind::FewerReplicas,
+            impact.fewer_in_sync as u64,
+            format!("{text} under-replicated{until}"),
+        ));
+    }
+    if impact.at_risk > 0 && kind != OutageKind::ControlledShutdown {
+        let text = if impact.at_risk == 1 {
+            "record not replicated yet: at risk"
+        } else {
+            "records not replicated yet: at risk"
+        };
+        points.push(point(ImpactKind::AtRisk, impact.at_risk, text));
+    }
+    points
+}

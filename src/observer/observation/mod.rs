@@ -1,0 +1,807 @@
+//! Turns snapshots and events of brokers, and the actions of the host, into what the console draws.
+//!
+//! A host owns one [`Observer`] and feeds it: the time ([`Observer::set_time`]) a few dozen times per second, a snapshot of each broker
+//! ([`Observer::apply_snapshot`]) a few times per second, every event ([`Observer::apply_event`]), and its own actions ([`Observer::set_broker_state`],
+//! [`Observer::record_host_event`], [`Observer::set_faults`]). It gets a [`ClusterView`] from [`Observer::view`], and also effects of commands, completions,
+//! conditions, and the brokers that an argument such as `leader of orders-0` means.
+//!
+//! Invariants: snapshots determine what is shown; events add times and reasons. The cost of a view depends on its window, not on the size of the
+//! cluster. A dead broker keeps its last state, marked as old. Memory is bounded by ring buffers.
+//!
+//! Not here: threads and clocks (the host passes the time), and drawing (`tui`).
+
+pub mod active_faults;
+mod attached;
+mod brokers;
+mod clients;
+mod events;
+mod explain;
+mod forecast;
+mod health;
+mod impact;
+mod meter;
+mod once;
+mod partitions;
+mod queries;
+mod recording;
+mod report;
+mod rule_checks;
+mod shared_map;
+mod snapshots;
+#[cfg(test)]
+mod tests;
+
+pub use clients::{client_traffic, groups, shares};
+pub use recording::{file, recorder};
+
+use brokers::{broker, disk_loss, quorum};
+use clients::coordinators;
+use events::{describe, event_ring, metadata_text};
+use partitions::{detail, partition, topics};
+
+pub use attached::{GroupLag, format_time_range, pseudo_partition_of};
+pub use broker::DiskUsage;
+pub use impact::LinkReport;
+
+use super::ledger::LedgerReport;
+use super::rules::{self, RuleChecker};
+use super::view::{
+    ActiveFault, BrokenRule, BrokerCard, BrokerState, Capabilities, ClockMode, ClusterView, EventKind, FaultChip,
+    LedgerView, PartitionName, PartitionSeverity, PartitionTotals, ViewChange, ViewRequest,
+};
+use broker::ObservedBroker;
+use client_traffic::ClientTraffic;
+use coordinators::CoordinatorSnapshots;
+use event_ring::{EventRing, NewClusterEvent};
+use impact::ObservedLink;
+use kafkarium_command::link_faults::Link;
+use kafkarium_engine::config::ClusterConfig;
+use kafkarium_engine::controller::configs;
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::observe::{BrokerSnapshot, EventId, SnapshotScope};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use meter::SampleRing;
+use partition::{BrokerLiveness, Liveness, ObservedPartition};
+use partitions::{ObservedPartitions, SeverityChange};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The topic that stores groups.
+const GROUPS_TOPIC: &str = "__consumer_offsets";
+/// The interval between samples of the strips, in milliseconds.
+const STRIP_EVERY_MS: u64 = 250;
+/// How many of them are kept: an hour.
+const STRIP_LENGTH: usize = 14_400;
+/// Up to this many partitions, every snapshot has all of them.
+const FULL_SNAPSHOT_MAX: usize = 600;
+/// With more partitions, every snapshot has at most this many that need attention.
+const ATTENTION_MAX: usize = 200;
+/// How far an event can be ahead of the metadata, in milliseconds. A decision that is not committed by then came from a controller
+/// that had already been replaced.
+const AHEAD_MAX_MS: u64 = 1_000;
+/// With more partitions, every snapshot also has this many others, in turn.
+const ROUND_ROBIN_PARTITIONS: usize = 1_000;
+
+/// The fixed data of an observer.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct ObserverConfig {
+    /// `local`, or the name of the attached cluster.
+    pub name: String,
+    /// `HOST:PORT,…` for clients.
+    pub bootstrap_servers: String,
+    /// What the host can do.
+    pub can: Capabilities,
+    /// What is lost when the user quits, as a sentence.
+    pub quit_loses: Option<String>,
+    /// The offset of the user's time zone from UTC, in seconds.
+    pub utc_offset_s: i32,
+    /// The configuration that all brokers share.
+    pub cluster: ClusterConfig,
+    /// The brokers and their ports for clients.
+    pub brokers: Vec<(BrokerId, u16)>,
+}
+
+/// The time of a cluster: cluster time, wall time and the mode of its clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct ClockReading {
+    /// Cluster time, milliseconds since the cluster's start.
+    pub at_ms: u64,
+    /// The same time in milliseconds since 1970 UTC.
+    pub wall_ms: i64,
+    pub clock: ClockMode,
+}
+
+/// An event of the host: an action of it, or something that happened to it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HostNote {
+    pub kind: EventKind,
+    /// One line: `link 1 ⇄ 3 cut`.
+    pub text: String,
+    pub broker: Option<BrokerId>,
+    pub cause: Option<EventId>,
+    /// It lasts until [`Observer::end_event`] (a cut, a slow disk).
+    pub is_ongoing: bool,
+}
+
+/// An active fault, with its chips on the brokers' cards.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DisplayedFault {
+    /// Its entry in the list.
+    pub active: ActiveFault,
+    /// The chip on each broker it acts on.
+    pub chips: Vec<(BrokerId, FaultChip)>,
+}
+
+/// The data that groups need from partitions and coordinators.
+struct ObserverGroupContext<'a> {
+    partitions: &'a ObservedPartitions,
+    liveness: &'a BrokerLiveness,
+    offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
+    coordinated: &'a CoordinatorSnapshots,
+}
+
+impl groups::GroupContext for ObserverGroupContext<'_> {
+    fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
+        self.partitions.by_name(topic, partition)?.high_watermark
+    }
+
+    fn coordinator(&self, partition: i32) -> Option<BrokerId> {
+        if let Some(broker) = attached::pseudo_partition_broker(partition) {
+            return matches!(self.liveness.get(&broker), Some(Liveness::Up { .. })).then_some(broker);
+        }
+        self.partitions.by_name(GROUPS_TOPIC, partition)?.leader(self.liveness)
+    }
+
+    fn offsets_reported_ms(&self, group: &str) -> Option<u64> {
+        self.offsets_reported_at.map(|reported| reported.get(group).copied().unwrap_or(0))
+    }
+
+    fn share_group_lag(&self, group: &str) -> Option<u64> {
+        shares::share_group_lag(self.coordinated, self.partitions, self.liveness, group)
+    }
+}
+
+/// Builds the observed state of a cluster from the brokers' snapshots and events and the host's actions, and produces
+/// the console's views. A clone continues independently.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Observer {
+    #[serde(with = "once")]
+    setup: Arc<ObserverConfig>,
+    /// It observes an attached cluster: no bytes, no rules, no exact times.
+    #[serde(rename = "is_outside")]
+    is_attached: bool,
+    moment: ClockReading,
+    brokers: BTreeMap<BrokerId, ObservedBroker>,
+    #[serde(rename = "lives")]
+    liveness: BrokerLiveness,
+    #[serde(with = "once")]
+    image: Arc<MetadataImage>,
+    image_from: Option<BrokerId>,
+    partitions: ObservedPartitions,
+    coordinated: CoordinatorSnapshots,
+    #[serde(rename = "facts")]
+    events: EventRing,
+    stalls: SampleRing<u32>,
+    bytes_in: SampleRing<u64>,
+    faults: Vec<DisplayedFault>,
+    links: BTreeMap<Link, ObservedLink>,
+    ledger: Option<LedgerReport>,
+    notice: Option<String>,
+    /// The URL of the HTTP interface.
+    http: Option<String>,
+    /// The folder with the settings for secured clients.
+    #[serde(skip)]
+    settings: Option<PathBuf>,
+    unknown_since_ms: Option<u64>,
+    #[serde(skip)]
+    rules: RuleChecker,
+    /// The first violation of a rule that was seen, and its fact.
+    broken: Option<(EventId, BrokenRule)>,
+    controller: Option<BrokerId>,
+    no_controller_since_ms: Option<u64>,
+    /// The fact that there is no controller, while there is none.
+    controller_lost: Option<EventId>,
+    /// Partitions with an event that is newer than the metadata, and since when.
+    #[serde(skip)]
+    ahead: BTreeMap<PartitionId, u64>,
+    #[serde(skip)]
+    deleted_topics: Vec<String>,
+    groups: groups::ObservedGroups,
+    /// The clients that write and read.
+    #[serde(default)]
+    flows: ClientTraffic,
+    quorum: quorum::QuorumHistory,
+    xray: detail::PartitionDetailState,
+    disk_losses: disk_loss::DiskLosses,
+    /// Rises with every change of a fact on the screen.
+    revision: u64,
+    /// Rises with every change of a number.
+    progress: u64,
+    shown: (u64, u64),
+    #[serde(skip)]
+    last_request: ViewRequest,
+    /// When the offsets of groups were reported, in milliseconds; `None` if every snapshot has them.
+    #[serde(skip)]
+    offsets_reported_at: Option<BTreeMap<Arc<str>, u64>>,
+    /// Where the next snapshot of each broker continues with the partitions that are not in view.
+    #[serde(skip)]
+    partition_cursors: BTreeMap<BrokerId, usize>,
+    /// How many snapshots of each broker were made since the last one with all groups.
+    #[serde(skip)]
+    rounds: BTreeMap<BrokerId, usize>,
+}
+
+impl Observer {
+    /// An observer that knows only which brokers there are.
+    pub fn new(setup: ObserverConfig) -> Observer {
+        let brokers: BTreeMap<BrokerId, ObservedBroker> =
+            setup.brokers.iter().map(|(id, port)| (*id, ObservedBroker::new(*id, *port, 0))).collect();
+        let liveness = brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
+        Observer {
+            setup: Arc::new(setup),
+            is_attached: false,
+            moment: ClockReading::default(),
+            brokers,
+            liveness,
+            image: Arc::default(),
+            image_from: None,
+            partitions: ObservedPartitions::default(),
+            coordinated: CoordinatorSnapshots::default(),
+            events: EventRing::default(),
+            stalls: SampleRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
+            bytes_in: SampleRing::new(STRIP_EVERY_MS, STRIP_LENGTH),
+            faults: Vec::new(),
+            links: BTreeMap::new(),
+            ledger: None,
+            notice: None,
+            http: None,
+            settings: None,
+            unknown_since_ms: None,
+            rules: RuleChecker::default(),
+            broken: None,
+            controller: None,
+            no_controller_since_ms: Some(0),
+            controller_lost: None,
+            ahead: BTreeMap::new(),
+            deleted_topics: Vec::new(),
+            groups: groups::ObservedGroups::default(),
+            flows: ClientTraffic::default(),
+            quorum: quorum::QuorumHistory::default(),
+            xray: detail::PartitionDetailState::default(),
+            disk_losses: disk_loss::DiskLosses::default(),
+            revision: 0,
+            progress: 0,
+            shown: (u64::MAX, u64::MAX),
+            last_request: ViewRequest::default(),
+            offsets_reported_at: None,
+            partition_cursors: BTreeMap::new(),
+            rounds: BTreeMap::new(),
+        }
+    }
+
+    /// Sets the time of all data that is passed in from now on. Called before each round of snapshots.
+    pub fn set_time(&mut self, moment: ClockReading) {
+        if std::mem::discriminant(&moment.clock) != std::mem::discriminant(&self.moment.clock) {
+            self.revision += 1;
+        }
+        self.moment = moment;
+        let totals = self.partitions.totals();
+        let at_ms = moment.at_ms;
+        self.stalls.push(at_ms, totals.no_leader + totals.stalled);
+        let bytes_in = self.brokers.values().map(|broker| broker.rates().0).sum();
+        self.bytes_in.push(at_ms, if self.is_attached { totals.records_in_per_s } else { bytes_in });
+        for broker in self.brokers.values_mut() {
+            let records = self.is_attached.then(|| self.partitions.broker_load(broker.id).records_per_s);
+            broker.sample(at_ms, records);
+        }
+        self.partitions.topics().sample(at_ms);
+    }
+
+    /// The time that was set last.
+    pub fn moment(&self) -> ClockReading {
+        self.moment
+    }
+
+    /// Adds a broker. It is down until its host reports otherwise.
+    pub fn add_broker(&mut self, broker: BrokerId, port: u16) {
+        self.brokers.entry(broker).or_insert_with(|| ObservedBroker::new(broker, port, self.moment.at_ms));
+        self.refresh_liveness();
+    }
+
+    /// Removes a broker permanently.
+    pub fn remove_broker(&mut self, broker: BrokerId) {
+        if let Some(entry) = self.brokers.remove(&broker).and_then(|broker| broker.state_event) {
+            self.events.end(entry, self.moment.at_ms);
+        }
+        self.refresh_liveness();
+    }
+
+    /// Sets the addresses for clients.
+    pub fn set_bootstrap_servers(&mut self, servers: String) {
+        Arc::make_mut(&mut self.setup).bootstrap_servers = servers;
+        self.revision += 1;
+    }
+
+    /// Sets the URL of the HTTP interface.
+    pub fn set_http_url(&mut self, url: &str) {
+        self.http = Some(url.to_owned());
+        self.revision += 1;
+    }
+
+    /// Sets the folder with the settings for secured clients.
+    pub fn set_settings_dir(&mut self, folder: &Path) {
+        self.settings = Some(folder.to_owned());
+        self.revision += 1;
+    }
+
+    /// The URL of the HTTP interface.
+    pub fn http(&self) -> Option<&str> {
+        self.http.as_deref()
+    }
+
+    /// Sets a notice about this machine that the user must know: `machine stalled 1.2 s`.
+    pub fn set_notice(&mut self, notice: Option<String>) {
+        if self.notice != notice {
+            self.notice = notice;
+            self.revision += 1;
+        }
+    }
+
+    /// Sets the size of a broker's store.
+    pub fn set_disk(&mut self, broker: BrokerId, disk: DiskUsage) {
+        if let Some(broker) = self.brokers.get_mut(&broker) {
+            broker.disk = Some(disk);
+        }
+    }
+
+    /// Sets the active faults, newest first.
+    pub fn set_faults(&mut self, faults: Vec<DisplayedFault>) {
+        if faults == self.faults {
+            return;
+        }
+        for broker in self.brokers.values_mut() {
+            let chips = faults.iter().flat_map(|fault| &fault.chips).filter(|(id, _)| *id == broker.id);
+            broker.chips = chips.map(|(_, chip)| chip.clone()).collect();
+        }
+        self.faults = faults;
+        self.revision += 1;
+    }
+
+    /// Sets the newest report of the ledger.
+    pub fn set_ledger(&mut self, report: Option<LedgerReport>) {
+        let lost = |report: &Option<LedgerReport>| report.as_ref().map_or(0, |report| report.counts.lost);
+        if lost(&report) > lost(&self.ledger) {
+            self.on_records_lost(report.as_ref());
+        }
+        if report != self.ledger {
+            self.progress += 1;
+        }
+        self.ledger = report;
+    }
+
+    /// The host changed the state of a broker's process, or the process ended by itself. The returned id is the cause in the broker's
+    /// steps and messages that follow.
+    pub fn set_broker_state(&mut self, id: BrokerId, state: BrokerState, cause: Option<EventId>) -> EventId {
+        let at_ms = self.moment.at_ms;
+        let event = self.events.next_host_event();
+        let Some(broker) =
+            self.brokers.get_mut(&id).filter(|broker| broker.host_state != state || broker.state_event.is_none())
+        else {
+            // It is not new, or the broker is not known. Other events can still name this one as their cause.
+            self.events.link_cause(event, cause);
+            return event;
+        };
+        let before = broker.state_event;
+        let line = match (&broker.host_state, &state) {
+            (BrokerState::Suspended, BrokerState::Running) => {
+                Some((EventKind::Resumed, format!("broker {id} resumed")))
+            }
+            _ => describe::describe_process_state(id, &state),
+        };
+        // Without another cause, the end of a start, stop or suspension is caused by its beginning.
+        let follows = matches!(state, BrokerState::Running | BrokerState::Stopped);
+        let cause = cause.or(before.filter(|_| follows));
+        broker.set_host_state(at_ms, state.clone(), line.is_some().then_some(event));
+        if state.is_dead() {
+            self.quorum.end_term(id, at_ms);
+        }
+        match line {
+            Some((kind, text)) => {
+                if let Some(before) = before {
+                    self.events.end(before, at_ms);
+                }
+                let is_ongoing = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Starting);
+                self.events.add(NewClusterEvent {
+                    event,
+                    cause,
+                    at_ms,
+                    kind,
+                    text,
+                    broker: Some(id),
+                    partition: None,
+                    is_ongoing,
+                });
+            }
+            // The process is up, but the start lasts until the controller unfences the broker.
+            None => self.events.link_cause(event, cause),
+        }
+        self.refresh_brokers();
+        event
+    }
+
+    /// Adds a fact of the host. The returned id is the cause of what follows.
+    pub fn record_host_event(&mut self, note: HostNote) -> EventId {
+        let event = self.events.next_host_event();
+        let HostNote { kind, text, broker, cause, is_ongoing } = note;
+        let at_ms = self.moment.at_ms;
+        self.events.add(NewClusterEvent { event, cause, at_ms, kind, text, broker, partition: None, is_ongoing });
+        event
+    }
+
+    /// Ends the fact of a note.
+    pub fn end_event(&mut self, event: EventId) {
+        self.events.end(event, self.moment.at_ms);
+    }
+
+    /// Ends all lasting facts with this text.
+    pub fn end_events_by_text(&mut self, text: &str) {
+        self.events.end_by_text(text, self.moment.at_ms);
+    }
+
+    /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
+    /// attention, and some of the others in turn.
+    pub fn next_scope(&mut self, broker: BrokerId) -> SnapshotScope {
+        let log_range = self.selected_range();
+        let groups = self.next_groups(broker);
+        if self.is_small_cluster() {
+            return SnapshotScope { partitions: None, log_range, groups };
+        }
+        let ids = self.partitions.ids();
+        let cursor = self.partition_cursors.entry(broker).or_default();
+        let from = *cursor % ids.len();
+        *cursor = from + ROUND_ROBIN_PARTITIONS;
+        let rotating = ids.iter().copied().cycle().skip(from).take(ROUND_ROBIN_PARTITIONS.min(ids.len()));
+        let window = self.partitions.window(self.last_request.first_row, self.last_request.row_count);
+        let mut partitions: Vec<PartitionId> = window
+            .chain(self.partitions.unhealthy().take(ATTENTION_MAX))
+            .chain(rotating)
+            .chain(log_range.map(|range| range.partition))
+            .collect();
+        partitions.sort();
+        partitions.dedup();
+        SnapshotScope { partitions: Some(partitions), log_range, groups }
+    }
+
+    /// Whether every snapshot has all partitions.
+    fn is_small_cluster(&self) -> bool {
+        self.partitions.len() <= FULL_SNAPSHOT_MAX
+    }
+
+    /// All groups if they are few. Otherwise those in view, and from time to time all: the more there are, the less often, so that the cost stays the same.
+    fn next_groups(&mut self, broker: BrokerId) -> Option<Vec<Arc<str>>> {
+        let every = (self.groups.len() + self.coordinated.transactions_len()).div_ceil(FULL_SNAPSHOT_MAX).max(1);
+        let round = self.rounds.entry(broker).or_default();
+        *round = (*round + 1) % every;
+        if *round == 0 {
+            return None;
+        }
+        let in_view = self.last_request.groups.as_ref().map(|request| self.groups.view(request, &self.group_context()));
+        let names = in_view.into_iter().flat_map(|view| {
+            let detail = view.detail.map(|detail| detail.name);
+            view.rows.into_iter().map(|row| row.name).chain(detail)
+        });
+        let mut names: Vec<_> = names.collect();
+        names.sort();
+        names.dedup();
+        Some(names)
+    }
+
+    fn group_context(&self) -> ObserverGroupContext<'_> {
+        let Observer { partitions, liveness, offsets_reported_at, coordinated, .. } = self;
+        ObserverGroupContext { offsets_reported_at: offsets_reported_at.as_ref(), partitions, liveness, coordinated }
+    }
+
+    /// Sets when the offsets of the groups in the next snapshot were reported, in milliseconds, if that was before it.
+    pub fn set_offsets_reported_at(&mut self, reported: BTreeMap<Arc<str>, u64>) {
+        self.offsets_reported_at = Some(reported);
+    }
+
+    /// Changes a partition, and updates what depends on it.
+    fn update_partition<T>(
+        &mut self,
+        id: PartitionId,
+        change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
+    ) -> Option<T> {
+        let (changed, transition) = self.partitions.update(id, self.moment.at_ms, &self.liveness, change)?;
+        if transition.from != transition.to {
+            self.on_severity_change(id, transition);
+        }
+        Some(changed)
+    }
+
+    fn on_severity_change(&mut self, id: PartitionId, transition: SeverityChange) {
+        self.revision += 1;
+        let at_ms = self.moment.at_ms;
+        if transition.from == PartitionSeverity::Stalled {
+            self.events.end_for_partition(EventKind::HighWatermarkStalled, id, at_ms);
+        }
+        let Some(partition) = self.partitions.get(id) else { return };
+        if transition.to == PartitionSeverity::Stalled {
+            let waits_for = partition.waits_for(transition.to, &self.liveness);
+            let fault = waits_for.and_then(|broker| self.events.ongoing_fault_of(broker)).map(|entry| entry.event);
+            let text = match waits_for {
+                Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
+                None => format!("{}'s high watermark does not advance", partition.name),
+            };
+            let new = NewClusterEvent {
+                event: self.events.next_host_event(),
+                cause: fault.or(partition.isr_change.map(|reported| reported.event)),
+                at_ms: partition.severity_since_ms,
+                kind: EventKind::HighWatermarkStalled,
+                text,
+                broker: waits_for,
+                partition: Some((id, partition.name.clone())),
+                is_ongoing: true,
+            };
+            self.events.add(new);
+        }
+    }
+
+    /// Adopts the newest metadata: that of the active controller or, while there is none, the newest of any broker.
+    fn adopt_image_if_newer(&mut self, snapshot: &BrokerSnapshot) {
+        let newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
+        // Images of one broker share what has not changed, which makes the comparison cheap. Another broker's image is only used if that
+        // one is not available.
+        let from = self.image_from.filter(|from| matches!(self.liveness.get(from), Some(Liveness::Up { .. })));
+        let is_due = from.is_none_or(|from| {
+            from == snapshot.broker
+                || self.controller == Some(snapshot.broker)
+                || self.brokers.get(&from).is_none_or(|source| {
+                    source.snapshot_at_ms + 1_000 < self.moment.at_ms && self.controller != Some(from)
+                })
+        });
+        if newer && is_due {
+            self.image_from = Some(snapshot.broker);
+            self.replace_image(&snapshot.image);
+        }
+    }
+
+    /// Replaces the metadata, and updates what depends on it.
+    fn replace_image(&mut self, newest: &Arc<MetadataImage>) {
+        let delta = MetadataImage::diff(&self.image, newest);
+        if !self.is_attached {
+            self.record_rule_result(rules::check_metadata_change(&self.setup.cluster, &self.image, newest, &delta));
+        }
+        self.image = Arc::clone(newest);
+        for (id, topic) in &delta.removed_topics {
+            self.partitions.remove_topic(*id);
+            for number in topic.partitions.keys() {
+                for fault in [EventKind::LeaderLost, EventKind::HighWatermarkStalled] {
+                    self.events.end_for_partition(fault, PartitionId::new(*id, *number), self.moment.at_ms);
+                }
+            }
+            self.deleted_topics.push(topic.name.clone());
+        }
+        let image = Arc::clone(&self.image);
+        let mut min_isr: Option<(&str, i32)> = None;
+        for id in &delta.partitions {
+            let Some(topic) = image.topics.get(&id.topic) else { continue };
+            let Some(state) = topic.partitions.get(&id.partition) else {
+                self.partitions.remove_one(*id);
+                continue;
+            };
+            let configured = match min_isr {
+                Some((name, configured)) if name == topic.name => configured,
+                _ => configs::min_insync_replicas(&image, &self.setup.cluster, &topic.name),
+            };
+            min_isr = Some((&topic.name, configured));
+            let min_isr = u32::try_from(state.effective_min_isr(configured)).unwrap_or(1);
+            self.apply_partition_state(*id, &topic.name, state.clone(), min_isr);
+        }
+        if !delta.configs.is_empty() {
+            self.refresh_min_isr(&image);
+        }
+        self.revision += 1;
+    }
+
+    fn apply_partition_state(
+        &mut self,
+        id: PartitionId,
+        topic: &str,
+        state: kafkarium_engine::controller::record::PartitionState,
+        min_isr: u32,
+    ) {
+        let at_ms = self.moment.at_ms;
+        if self.partitions.get(id).is_none() {
+            let name = PartitionName::new(topic, id.partition);
+            self.partitions.add(ObservedPartition::new(id, name, state, min_isr, at_ms));
+            self.update_partition(id, |_| Some(()));
+            return;
+        }
+        let deposed = self.update_partition(id, |partition| {
+            partition.min_isr = min_isr;
+            Some(partition.apply_state(at_ms, state))
+        });
+        self.record_leader_change(deposed.flatten(), at_ms);
+    }
+
+    fn record_leader_change(&mut self, deposed: Option<BrokerId>, at_ms: u64) {
+        if let Some(broker) = deposed.and_then(|broker| self.brokers.get_mut(&broker)) {
+            broker.record_leader_change(at_ms);
+        }
+    }
+
+    fn refresh_min_isr(&mut self, image: &MetadataImage) {
+        for topic in image.topics.values() {
+            let configured = configs::min_insync_replicas(image, &self.setup.cluster, &topic.name);
+            for (number, state) in &topic.partitions {
+                let min_isr = u32::try_from(state.effective_min_isr(configured)).unwrap_or(1);
+                self.update_partition(PartitionId::new(topic.id, *number), |partition| {
+                    let is_new = partition.min_isr != min_isr;
+                    partition.min_isr = min_isr;
+                    is_new.then_some(())
+                });
+            }
+        }
+    }
+
+    /// Updates the brokers' states, the controller and what depends on them.
+    fn refresh_brokers(&mut self) {
+        let at_ms = self.moment.at_ms;
+        let image = Arc::clone(&self.image);
+        let mut is_changed = false;
+        for broker in self.brokers.values_mut() {
+            if broker.update_state(at_ms, &image) {
+                is_changed = true;
+                if broker.state == BrokerState::Running
+                    && let Some(start) = broker.state_event
+                {
+                    self.events.end(start, at_ms);
+                }
+            }
+            if broker.is_back
+                && broker.state == BrokerState::Running
+                && self.partitions.broker_load(broker.id).lagging == 0
+                && broker.snapshot_at_ms > broker.since_ms
+            {
+                broker.is_back = false;
+                is_changed = true;
+            }
+        }
+        if is_changed {
+            self.revision += 1;
+            self.refresh_liveness();
+        }
+        self.update_controller();
+        self.revert_uncommitted();
+    }
+
+    /// Takes back elections that were reported and never committed.
+    fn revert_uncommitted(&mut self) {
+        let at_ms = self.moment.at_ms;
+        for (id, since_ms) in self.ahead.clone() {
+            let committed = self.image.topics.get(&id.topic).and_then(|topic| topic.partitions.get(&id.partition));
+            let reported = self.partitions.get(id).map(|partition| partition.state.leader_epoch);
+            match (committed.cloned(), reported) {
+                (Some(committed), Some(reported)) if reported > committed.leader_epoch => {
+                    if since_ms + AHEAD_MAX_MS > at_ms {
+                        continue;
+                    }
+                    if committed.leader.is_some() {
+                        self.events.end_for_partition(EventKind::LeaderLost, id, at_ms);
+                    }
+                    self.update_partition(id, |partition| {
+                        partition.revert_to(committed);
+                        Some(())
+                    });
+                    self.revision += 1;
+                }
+                _ => {}
+            }
+            self.ahead.remove(&id);
+        }
+    }
+
+    /// Updates the partitions after a change of the brokers' states.
+    fn refresh_liveness(&mut self) {
+        let liveness: BrokerLiveness = self.brokers.iter().map(|(id, broker)| (*id, broker.liveness())).collect();
+        if liveness == self.liveness {
+            return;
+        }
+        let before = std::mem::replace(&mut self.liveness, liveness);
+        let ids: Vec<BrokerId> = before.keys().chain(self.liveness.keys()).copied().collect();
+        let changed: Vec<BrokerId> = ids.into_iter().filter(|id| before.get(id) != self.liveness.get(id)).collect();
+        let hosted =
+            |partition: &&ObservedPartition| partition.state.replicas.iter().any(|broker| changed.contains(broker));
+        let ids: Vec<PartitionId> = self.partitions.iter().filter(hosted).map(|partition| partition.id).collect();
+        for id in ids {
+            self.update_partition(id, |_| Some(()));
+        }
+    }
+
+    /// The topics that were deleted since the last call.
+    pub fn take_deleted_topics(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.deleted_topics)
+    }
+
+    /// The metadata that the views show.
+    pub fn image(&self) -> &Arc<MetadataImage> {
+        &self.image
+    }
+
+    /// What has changed since the last view.
+    pub fn change_since_view(&self) -> ViewChange {
+        if self.shown.0 != self.revision + self.events.revision {
+            ViewChange::State
+        } else if self.shown.1 != self.progress {
+            ViewChange::Progress
+        } else {
+            ViewChange::Nothing
+        }
+    }
+
+    /// Every broker, by id, with this many samples of its rates.
+    pub fn broker_cards(&self, samples: usize) -> Vec<BrokerCard> {
+        let session_timeout_ms = self.setup.cluster.broker_session_timeout_ms;
+        let expects_fence = self.can_predict_fencing();
+        let cards = self.brokers.values().filter(|broker| !broker.is_controller_only).map(|broker| {
+            let fence_at_ms = broker.fence_at_ms(session_timeout_ms, expects_fence);
+            let card =
+                broker.to_card(self.partitions.broker_load(broker.id), self.quorum_role(broker), fence_at_ms, samples);
+            let card = if self.is_attached { broker.mask_for_attached(card) } else { card };
+            let heartbeat_at_ms = fence_at_ms.map(|at_ms| at_ms.saturating_sub(session_timeout_ms));
+            let rack = self.image.brokers.get(&broker.id).and_then(|registered| registered.rack.clone());
+            BrokerCard { last_heartbeat_ms: heartbeat_at_ms, rack, ..card }
+        });
+        cards.collect()
+    }
+
+    /// The cluster at the time that was set last, as far as it is requested.
+    pub fn view(&mut self, request: &ViewRequest) -> ClusterView {
+        self.shown = (self.revision + self.events.revision, self.progress);
+        self.last_request = request.clone();
+        let now_ms = self.moment.at_ms;
+        let brokers = self.broker_cards(request.spark_samples);
+        let timeline = self.timeline(request.end_ms.unwrap_or(now_ms), request);
+        ClusterView {
+            at_ms: now_ms,
+            wall_ms: self.moment.wall_ms,
+            utc_offset_s: self.setup.utc_offset_s,
+            clock: self.moment.clock,
+            host: self.host_info(),
+            totals: PartitionTotals {
+                bytes_in_per_s: (!self.is_attached)
+                    .then(|| brokers.iter().filter_map(|card| card.bytes_in_per_s).sum()),
+                bytes_out_per_s: (!self.is_attached)
+                    .then(|| brokers.iter().filter_map(|card| card.bytes_out_per_s).sum()),
+                ..self.partitions.totals()
+            },
+            rows: self.partitions.rows(request, &self.liveness),
+            timeline,
+            health: self.health_summary(),
+            explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
+            verdict: self.rules_verdict(),
+            ledger: self.ledger.as_ref().map(|report| LedgerView {
+                unknown_since_ms: self.unknown_since_ms.or(report.counts.unknown_since_ms),
+                ..report.counts
+            }),
+            faults: self.faults.iter().map(|fault| fault.active.clone()).collect(),
+            // The player of lessons and the recorder fill these in.
+            lesson: None,
+            recorded: None,
+            groups: request.groups.as_ref().map(|request| self.groups_view(request)),
+            topics: (request.topics.as_ref())
+                .map(|request| self.partitions.topics().view(request, &self.image, &self.setup.cluster)),
+            placement: request.placement.as_ref().map(|request| topics::preview_placement(request, &self.image)),
+            wire: None,
+            pipelines: request.pipelines.map(|samples| Box::new(self.pipelines(samples))),
+            quorum: request.quorum.then(|| Box::new(self.quorum_view())),
+            partition: request.partition.as_ref().and_then(|name| self.partition_view(name)),
+            partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),
+            link_faults: request.faults.as_ref().map(|request| Box::new(self.faults_view(request))),
+            brokers,
+        }
+    }
+}

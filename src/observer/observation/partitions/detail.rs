@@ -1,0 +1,354 @@
+//! The replicas of the selected partition in detail, and the last truncation of every partition.
+//!
+//! Invariants: brokers return the details of a log only for the partition that a screen shows. Truncations come from
+//! events, so they are known later too. Whether two logs diverge follows from their leader epochs, as in the brokers
+//! (KIP-101, KIP-279), and is checked only against a leader in the newest epoch, because the reports of two brokers are
+//! never from the same moment.
+//!
+//! Not here: the rows of the Cluster screen (`partition`), and texts.
+
+use super::super::Observer;
+use super::partition::{Liveness, ObservedPartition, ReplicaReport, liveness_of};
+use crate::view::{
+    PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaBar, ReplicaDetail, Truncation,
+    TruncationStage, epoch_at,
+};
+use kafkarium_engine::io::{LogInfo, LogRead};
+use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, LogDetail, LogRange, ReplicaRole};
+use kafkarium_engine::replica::moves::current_logs;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+/// The maximum number of partitions whose last truncation is kept.
+const TRUNCATIONS_MAX: usize = 1_000;
+/// How long a truncation is shown at least, in milliseconds of cluster time.
+const TRUNCATION_SHOWN_MS: u64 = 1_500;
+
+/// The maximum number of batches that are shown from a store.
+const BATCHES_MAX: usize = 400;
+/// An unknown last stable offset.
+const UNKNOWN_OFFSET: i64 = -1;
+
+/// A broker's report of its log in detail.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct LogDetailReport {
+    batches: Arc<[BatchSummary]>,
+    epochs: Arc<[(i32, i64)]>,
+    /// The rest of the report.
+    inside: LogDetail,
+}
+
+/// A truncation that happened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+struct PastTruncation {
+    broker: BrokerId,
+    from: i64,
+    to: i64,
+    epoch: Option<i32>,
+    at_ms: u64,
+}
+
+/// The log details that brokers report of the selected partition, and the last truncation of each partition.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct PartitionDetailState {
+    #[serde(rename = "looked_into")]
+    selected: Option<PartitionId>,
+    #[serde(rename = "told", with = "super::super::once::values")]
+    reports: BTreeMap<BrokerId, Arc<LogDetailReport>>,
+    /// The ranges that were last read from the stores of brokers that do not answer.
+    read: BTreeMap<BrokerId, LogRange>,
+    #[serde(rename = "cuts")]
+    truncations: BTreeMap<PartitionId, PastTruncation>,
+}
+
+impl PartitionDetailState {
+    /// Selects the partition that brokers report in detail. The details of the last one are kept until another is selected: a broker that has
+    /// ended since cannot report them again.
+    fn select(&mut self, partition: Option<PartitionId>) {
+        self.selected = partition;
+        let is_of_another =
+            |report: &Arc<LogDetailReport>| partition.is_some_and(|partition| report.inside.partition != partition);
+        if self.reports.values().any(is_of_another) {
+            self.reports.clear();
+        }
+    }
+
+    /// Takes in the details that a broker reports.
+    pub(in super::super) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+        if let Some(inside) = snapshot.log_detail.as_ref().filter(|inside| Some(inside.partition) == self.selected) {
+            self.read.remove(&snapshot.broker);
+            self.store_report(snapshot.broker, inside);
+        }
+    }
+
+    fn store_report(&mut self, broker: BrokerId, inside: &LogDetail) {
+        let is_same = |report: &Arc<LogDetailReport>| {
+            let known = &report.inside;
+            (known.partition, known.from, known.last_stable_offset, known.producer_count)
+                == (inside.partition, inside.from, inside.last_stable_offset, inside.producer_count)
+                && known.producers == inside.producers
+                && *report.batches == *inside.batches
+                && *report.epochs == *inside.epochs
+        };
+        if !self.reports.get(&broker).is_some_and(is_same) {
+            let (batches, epochs) = (inside.batches.as_slice().into(), inside.epochs.as_slice().into());
+            let inside = LogDetail { batches: Vec::new(), epochs: Vec::new(), ..inside.clone() };
+            self.reports.insert(broker, Arc::new(LogDetailReport { batches, epochs, inside }));
+        }
+    }
+
+    /// Its size in memory, without the data that it shares with another.
+    pub(in super::super) fn unshared_bytes(&self, other: &PartitionDetailState) -> usize {
+        let is_own = |(id, report): &(&BrokerId, &Arc<LogDetailReport>)| {
+            !other.reports.get(id).is_some_and(|other| Arc::ptr_eq(other, report))
+        };
+        let bytes_of = |report: &Arc<LogDetailReport>| {
+            let producers = report.inside.producers.capacity() * 128;
+            size_of::<LogDetailReport>() + size_of_val(&*report.batches) + size_of_val(&*report.epochs) + producers
+        };
+        let own: usize = self.reports.iter().filter(is_own).map(|(_, report)| bytes_of(report)).sum();
+        own + self.truncations.len() * (size_of::<PastTruncation>() + 32)
+    }
+
+    /// Stores the truncation of a log.
+    pub(in super::super) fn record_truncation(
+        &mut self,
+        broker: BrokerId,
+        partition: PartitionId,
+        from: i64,
+        to: i64,
+        at_ms: u64,
+    ) {
+        let report = self.reports.get(&broker).filter(|report| report.inside.partition == partition);
+        let epoch = report.and_then(|report| epoch_at(&report.epochs, from - 1));
+        if self.truncations.len() >= TRUNCATIONS_MAX
+            && !self.truncations.contains_key(&partition)
+            && let Some(oldest) = self.truncations.iter().min_by_key(|(_, cut)| cut.at_ms).map(|(id, _)| *id)
+        {
+            self.truncations.remove(&oldest);
+        }
+        self.truncations.insert(partition, PastTruncation { broker, from, to, epoch, at_ms });
+    }
+}
+
+/// The offset up to which two logs are the same, by their leader epochs.
+fn common_prefix_end(own: &[(i32, i64)], own_end: i64, leader: &[(i32, i64)], leader_end: i64) -> i64 {
+    let end = own_end.min(leader_end);
+    let mut borders: Vec<i64> =
+        own.iter().chain(leader).map(|(_, start)| *start).filter(|start| *start < end).collect();
+    borders.sort();
+    let differ = |offset: &i64| match (epoch_at(own, *offset), epoch_at(leader, *offset)) {
+        (Some(own), Some(leader)) => own != leader,
+        // Older than the kept epochs of either log.
+        _ => false,
+    };
+    borders.into_iter().find(differ).unwrap_or(end)
+}
+
+impl Observer {
+    /// Takes in the offsets of a dead broker's logs, as read from its store.
+    pub fn apply_stored_logs(&mut self, broker: BrokerId, logs: &[LogInfo]) {
+        for log in logs {
+            // This is called repeatedly while it is down. Known values change nothing, so that recorded states continue to share the partition.
+            let Some(partition) = self.partitions.get(log.partition) else { continue };
+            let is_known = |replica_report: &ReplicaReport| {
+                (replica_report.log_start, replica_report.log_end) == (log.start_offset, log.end_offset)
+            };
+            if partition.report_of(broker).is_some_and(is_known) {
+                continue;
+            }
+            self.update_partition(log.partition, |partition| {
+                partition.set_stored_offsets(broker, log.start_offset, log.end_offset);
+                Some(())
+            });
+        }
+    }
+
+    /// Sets the partition in detail before a round of snapshots, so that these include it.
+    pub fn select_partition(&mut self, request: Option<&PartitionDetailRequest>) {
+        self.last_request.partition_detail = request.cloned();
+    }
+
+    /// The range of a log that brokers report in detail. Details of other partitions are ignored from now on.
+    pub fn selected_range(&mut self) -> Option<LogRange> {
+        let found = self.last_request.partition_detail.as_ref().and_then(|request| {
+            let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
+            Some(LogRange { partition: partition.id, from: request.from, to: request.to })
+        });
+        self.xray.select(found.map(|range| range.partition));
+        found
+    }
+
+    /// Reads the selected range of a log from the store of a broker that does not answer. Without a selection it costs nothing, and each
+    /// range is read once.
+    pub fn read_selected_from_store(&mut self, broker: BrokerId, store: &dyn LogRead) {
+        let Some(range) = self.selected_range().filter(|range| self.xray.read.get(&broker) != Some(range)) else {
+            return;
+        };
+        self.xray.read.insert(broker, range);
+        let Some(log) = current_logs(store).into_iter().find(|log| log.partition == range.partition) else { return };
+        let (mut batches, mut epochs) = (Vec::new(), Vec::<(i32, i64)>::new());
+        let visited = store.scan(log.log, log.start_offset, &mut |header| {
+            if epochs.last().is_none_or(|(epoch, _)| *epoch != header.leader_epoch) {
+                epochs.push((header.leader_epoch, header.base_offset));
+            }
+            let is_in_view = header.last_offset() >= range.from && header.base_offset < range.to;
+            if is_in_view && batches.len() < BATCHES_MAX {
+                batches.push(BatchSummary::from_header(header));
+            }
+            ControlFlow::Continue(())
+        });
+        if visited.is_err() {
+            return;
+        }
+        // A store has no list of producers and open transactions: the broker's last report of them remains.
+        let known = self.xray.reports.get(&broker).map(|report| &report.inside);
+        let inside = LogDetail {
+            partition: range.partition,
+            last_stable_offset: known.map_or(UNKNOWN_OFFSET, |known| known.last_stable_offset),
+            from: range.from,
+            batches,
+            epochs,
+            producers: known.map_or_else(Vec::new, |known| known.producers.clone()),
+            producer_count: known.map_or(0, |known| known.producer_count),
+        };
+        self.xray.store_report(broker, &inside);
+    }
+
+    /// The details of a partition; `None` if it does not exist.
+    pub(in super::super) fn partition_detail_view(
+        &self,
+        request: &PartitionDetailRequest,
+    ) -> Option<Box<PartitionDetailView>> {
+        let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
+        let row = partition.row(&self.liveness);
+        let report = |broker: BrokerId| {
+            let report = self.xray.reports.get(&broker);
+            report.filter(|report| report.inside.partition == partition.id)
+        };
+        let replicas: Vec<ReplicaDetail> = row
+            .replicas
+            .iter()
+            .map(|bar| ReplicaDetail {
+                broker: bar.broker,
+                role: bar.role,
+                leader_epoch: partition.report_of(bar.broker).map(|replica_report| replica_report.leader_epoch),
+                log_start: bar.log_start,
+                log_end: bar.log_end,
+                in_isr: bar.in_isr,
+                behind: bar.behind,
+                diverges_at: self.diverges_at(partition, bar),
+                batches_from: report(bar.broker).map_or(0, |report| report.inside.from),
+                // An attached cluster does not report batches.
+                batches: report(bar.broker).filter(|_| !self.is_attached).map(|report| Arc::clone(&report.batches)),
+                epochs: report(bar.broker).map(|report| Arc::clone(&report.epochs)).unwrap_or_default(),
+            })
+            .collect();
+        let of_leader = partition.state.leader.and_then(report).map(|report| &report.inside);
+        let producers = of_leader.map(|inside| inside.producers.as_slice()).unwrap_or_default();
+        let (previous, next) = self.partitions.neighbours(&row.name);
+        Some(Box::new(PartitionDetailView {
+            is_attached: self.is_attached,
+            previous,
+            next,
+            leader: partition.state.leader,
+            leader_epoch: row.leader_epoch,
+            isr: row.isr,
+            elr: row.elr,
+            min_isr: row.min_isr,
+            high_watermark: row.high_watermark,
+            records_per_s: row.records_per_s,
+            stalled_since_ms: row.stalled_since_ms,
+            last_stable_offset: of_leader.map(|inside| inside.last_stable_offset).filter(|at| *at != UNKNOWN_OFFSET),
+            reason: row.reason,
+            producers: producers
+                .iter()
+                .map(|known| ProducerDetailView {
+                    state: *known,
+                    transactional_id: self.coordinated.transactional_id(&self.liveness, known.summary.producer_id),
+                })
+                .collect(),
+            producer_count: of_leader.map(|inside| inside.producer_count),
+            truncation: self.truncation(partition, &replicas),
+            follower_readers: self.follower_readers(partition),
+            name: row.name,
+            replicas,
+        }))
+    }
+
+    /// The offset where a replica's log diverges from the leader's, if it has records beyond.
+    fn diverges_at(&self, partition: &ObservedPartition, bar: &ReplicaBar) -> Option<i64> {
+        let leader = partition.state.leader.filter(|leader| *leader != bar.broker)?;
+        let (ahead, own) = (partition.report_of(leader)?, partition.report_of(bar.broker)?);
+        if ahead.role != ReplicaRole::Leader || ahead.leader_epoch < partition.state.leader_epoch {
+            return None;
+        }
+        let at = match (self.xray.reports.get(&bar.broker), self.xray.reports.get(&leader)) {
+            (Some(one), Some(other)) if one.inside.partition == partition.id => {
+                common_prefix_end(&one.epochs, own.log_end, &other.epochs, ahead.log_end)
+            }
+            _ => own.log_end - i64::try_from(bar.to_truncate).unwrap_or(0),
+        };
+        let is_ahead_only = at == ahead.log_end && own.leader_epoch >= ahead.leader_epoch;
+        (at < own.log_end && !is_ahead_only).then_some(at)
+    }
+
+    fn truncation(&self, partition: &ObservedPartition, replicas: &[ReplicaDetail]) -> Option<Truncation> {
+        let leader = partition.state.leader;
+        let leader_epoch = partition.state.leader_epoch;
+        let coming = replicas.iter().find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
+        if let Some((replica, to, from)) = coming {
+            let is_up = matches!(liveness_of(&self.liveness, replica.broker), Liveness::Up { .. });
+            let knows = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
+            let stage = if is_up && knows { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
+            let epoch = replica.epoch_at(from - 1);
+            let broker = replica.broker;
+            return Some(Truncation {
+                broker,
+                leader,
+                from,
+                to,
+                epoch,
+                leader_epoch,
+                stage,
+                at_ms: None,
+                is_over: false,
+            });
+        }
+        let PastTruncation { broker, from, to, epoch, at_ms } = *self.xray.truncations.get(&partition.id)?;
+        let replica = replicas.iter().find(|replica| replica.broker == broker)?;
+        let is_fresh = self.moment.at_ms.saturating_sub(at_ms) < TRUNCATION_SHOWN_MS;
+        let stage = if is_fresh || replica.log_end? <= to && !replica.in_isr {
+            TruncationStage::Truncated
+        } else {
+            TruncationStage::Rejoining
+        };
+        let is_over = stage == TruncationStage::Rejoining && replica.in_isr;
+        Some(Truncation { broker, leader, from, to, epoch, leader_epoch, stage, at_ms: Some(at_ms), is_over })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn logs_diverge_where_their_epochs_do() {
+        let old = [(6, 604), (7, 772)];
+        let new = [(6, 604), (7, 772), (8, 840)];
+        assert_eq!(common_prefix_end(&old, 854, &new, 873), 840, "fourteen that nobody else has");
+        assert_eq!(common_prefix_end(&old, 830, &new, 873), 830, "behind, and the same");
+        assert_eq!(common_prefix_end(&new, 866, &new, 873), 866);
+        assert_eq!(common_prefix_end(&old, 854, &new, 840), 840, "the new leader has written nothing yet");
+        assert_eq!(common_prefix_end(&[(7, 772), (9, 850)], 854, &new, 873), 840);
+    }
+
+    #[test]
+    fn discarded_epochs_cause_no_divergence() {
+        assert_eq!(common_prefix_end(&[(5, 10), (7, 772)], 800, &[(7, 790)], 873), 800);
+        assert_eq!(common_prefix_end(&[], 800, &[(7, 790)], 873), 800);
+    }
+}

@@ -1,0 +1,490 @@
+//! All partitions, with the totals and rankings of the console, updated with each change of a partition.
+//!
+//! Invariants: totals, the brokers' shares and both rankings are exact: a partition remembers what it has added, and
+//! subtracts it before it adds the new values. A change costs O(log n), and a view costs its visible rows; only another
+//! order or filter needs a pass over all.
+//!
+//! Not here: events and their causes (`facts`).
+
+pub(super) mod detail;
+pub(super) mod partition;
+pub(super) mod ranked_set;
+pub(super) mod topics;
+
+use super::shared_map::SharedMap;
+use crate::view::{
+    FoldedPartitions, PartitionName, PartitionRow, PartitionRows, PartitionSeverity, PartitionTotals, PipelineTopic,
+    RowSort, ViewRequest, WorstPartition,
+};
+use kafkarium_engine::observe::ReplicaSnapshot;
+use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use partition::{BrokerLiveness, ObservedPartition, PartitionRates, ReplicaUpdate};
+use ranked_set::RankedSet;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use topics::ObservedTopics;
+
+/// The approximate size of a name in a sorted set.
+const NAME_BYTES: usize = 48;
+
+/// The order of the rows: by group, with internal topics last in each, then by the user's sort order, then by name.
+type RowKey = (u8, bool, Reverse<u64>, PartitionName);
+
+/// Whether a partition belongs to an internal topic. Those of users come first.
+fn is_internal(name: &PartitionName) -> bool {
+    topics::is_internal(&name.topic)
+}
+
+/// The counts of one broker's partitions.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct BrokerLoad {
+    pub(super) leaders: u32,
+    pub(super) replicas: u32,
+    /// Records a second that are written to the partitions it leads.
+    pub(super) records_per_s: u64,
+    /// Replicas that are out of sync, and the sum of their lags.
+    pub(super) lagging: u32,
+    pub(super) lagging_records: u64,
+}
+
+/// The rows in the order and with the filter of the last request.
+#[derive(Debug, Clone, Default)]
+struct Listing {
+    sort: RowSort,
+    filter: String,
+    /// Internal topics whose partitions have a row each; `None`: all.
+    opened: Option<BTreeSet<Arc<str>>>,
+    /// The counts in the shared row of each of the others.
+    folded: BTreeMap<Arc<str>, FoldedPartitions>,
+    rows: RankedSet<RowKey>,
+    /// It comes from a file, which has no rows.
+    is_unsorted: bool,
+}
+
+fn folded_severity(folded: FoldedPartitions) -> PartitionSeverity {
+    if folded.under_replicated > 0 { PartitionSeverity::MissingCopy } else { PartitionSeverity::Healthy }
+}
+
+/// The row that the partitions of a topic share.
+fn folded_row(name: &PartitionName, folded: FoldedPartitions) -> PartitionRow {
+    PartitionRow {
+        name: name.clone(),
+        folded,
+        severity: folded_severity(folded),
+        leader: None,
+        leader_epoch: 0,
+        leader_since_ms: 0,
+        is_under_replicated: folded.under_replicated > 0,
+        isr: Vec::new(),
+        elr: Vec::new(),
+        min_isr: 0,
+        replicas: Vec::new(),
+        log_start: 0,
+        high_watermark: None,
+        records_per_s: None,
+        stalled_since_ms: None,
+        reason: String::new(),
+    }
+}
+
+impl Listing {
+    fn unsorted() -> Listing {
+        Listing { is_unsorted: true, ..Listing::default() }
+    }
+
+    fn is_built_for(&self, request: &ViewRequest) -> bool {
+        !self.is_unsorted && (self.sort, &self.filter, &self.opened) == (request.sort, &request.filter, &request.opened)
+    }
+
+    /// Whether a partition shares the row of its topic. One that lets clients wait has its own.
+    fn folds(&self, partition: &ObservedPartition) -> bool {
+        // A filter for a name shows every partition that matches.
+        let is_sought = !self.filter.is_empty() && !self.filter.starts_with('!');
+        let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
+        !is_sought
+            && !is_opened
+            && is_internal(&partition.name)
+            && partition.counted.severity >= PartitionSeverity::MissingCopy
+    }
+
+    /// Adds a partition to the list.
+    fn add(&mut self, partition: &ObservedPartition) {
+        if !self.folds(partition) {
+            self.rows.insert(self.key(partition));
+            return;
+        }
+        self.fold(partition, |count| *count += 1);
+    }
+
+    /// Removes a partition from the list, with the same values as when it was added.
+    fn remove(&mut self, partition: &ObservedPartition) {
+        if !self.folds(partition) {
+            self.rows.remove(&self.key(partition));
+            return;
+        }
+        self.fold(partition, |count| *count -= 1);
+    }
+
+    /// Adds a partition to the shared row of its topic, or removes it.
+    fn fold(&mut self, partition: &ObservedPartition, step: impl Fn(&mut u32)) {
+        let topic = &partition.name.topic;
+        let before = self.folded.remove(topic);
+        let mut folded = before.unwrap_or_default();
+        step(&mut folded.partitions);
+        if partition.counted.severity == PartitionSeverity::MissingCopy {
+            step(&mut folded.under_replicated);
+        }
+        if let Some(before) = before.filter(|before| folded_severity(*before) != folded_severity(folded)) {
+            self.rows.remove(&self.folded_key(topic, before));
+        }
+        let key = self.folded_key(topic, folded);
+        if folded.partitions == 0 {
+            self.rows.remove(&key);
+        } else {
+            self.rows.insert(key);
+            self.folded.insert(Arc::clone(topic), folded);
+        }
+    }
+
+    fn key(&self, partition: &ObservedPartition) -> RowKey {
+        let counted = &partition.counted;
+        let weight = match self.sort {
+            RowSort::WorstFirst | RowSort::Name => 0,
+            RowSort::RecordsBehind => counted.behind_max,
+            RowSort::Rate => counted.watermark_per_s,
+        };
+        (self.group(counted.severity), is_internal(&partition.name), Reverse(weight), partition.name.clone())
+    }
+
+    /// The sort key of the row that the partitions of a topic share.
+    fn folded_key(&self, topic: &Arc<str>, folded: FoldedPartitions) -> RowKey {
+        (self.group(folded_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
+    }
+
+    /// Sorted by severity, each is a group. Otherwise there are two: partitions that need attention, and the others.
+    fn group(&self, severity: PartitionSeverity) -> u8 {
+        let is_one_of_two = self.sort != RowSort::WorstFirst && severity != PartitionSeverity::Healthy;
+        if is_one_of_two { 0 } else { severity as u8 }
+    }
+
+    fn matches_filter(&self, name: &PartitionName) -> bool {
+        let (is_inverted, pattern) = match self.filter.strip_prefix('!') {
+            Some(pattern) => (true, pattern),
+            None => (false, self.filter.as_str()),
+        };
+        pattern.is_empty() || name.to_string().to_lowercase().contains(&pattern.to_lowercase()) != is_inverted
+    }
+}
+
+/// All counts and rankings.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+struct PartitionCounters {
+    shares: BTreeMap<BrokerId, BrokerLoad>,
+    totals: PartitionTotals,
+    under_replicated: u32,
+    /// All partitions that are not healthy, worst first.
+    #[serde(with = "super::once")]
+    attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
+    #[serde(skip, default = "Listing::unsorted")]
+    listing: Listing,
+    topics: ObservedTopics,
+}
+
+impl PartitionCounters {
+    /// Adds a partition to the counts and rankings, or removes it.
+    fn update(&mut self, partition: &ObservedPartition, add: bool) {
+        let counted = &partition.counted;
+        let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
+        step(&mut self.totals.partitions);
+        step(match counted.severity {
+            PartitionSeverity::NoLeader => &mut self.totals.no_leader,
+            PartitionSeverity::Stalled => &mut self.totals.stalled,
+            PartitionSeverity::MissingCopy => &mut self.totals.missing_copy,
+            PartitionSeverity::Healthy => &mut self.totals.all_in_sync,
+        });
+        if counted.is_under_replicated {
+            step(&mut self.under_replicated);
+        }
+        let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
+        if let Some((copied, total)) = counted.moving {
+            step(&mut self.totals.moving);
+            sum(&mut self.totals.moving_copied, copied);
+            sum(&mut self.totals.moving_bytes, total);
+        }
+        sum(&mut self.totals.records_in_per_s, counted.records_per_s);
+        if let Some(leader) = counted.leader {
+            let load = self.shares.entry(leader).or_default();
+            step(&mut load.leaders);
+            sum(&mut load.records_per_s, counted.records_per_s);
+        }
+        for (broker, is_lagging, behind) in &counted.replicas {
+            let load = self.shares.entry(*broker).or_default();
+            step(&mut load.replicas);
+            if *is_lagging {
+                step(&mut load.lagging);
+                sum(&mut load.lagging_records, *behind);
+            }
+        }
+        if counted.severity != PartitionSeverity::Healthy {
+            let key = (counted.severity, is_internal(&partition.name), partition.name.clone());
+            let attention = Arc::make_mut(&mut self.attention);
+            if add {
+                attention.insert(key)
+            } else {
+                attention.remove(&key)
+            };
+        }
+        self.topics.update(&partition.name.topic, counted, add);
+        if self.listing.matches_filter(&partition.name) {
+            if add { self.listing.add(partition) } else { self.listing.remove(partition) }
+        }
+    }
+}
+
+/// All partitions of a cluster, with their totals and their order in the console.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct ObservedPartitions {
+    map: SharedMap<PartitionId, ObservedPartition>,
+    /// Only changes with the topics, so copies share it.
+    #[serde(with = "super::once")]
+    names: Arc<BTreeMap<PartitionName, PartitionId>>,
+    tally: PartitionCounters,
+    /// The measurements behind the rates.
+    #[serde(skip)]
+    rates: BTreeMap<PartitionId, PartitionRates>,
+    /// How many rows were built or compared for views. A test compares it with the size of the window.
+    #[serde(skip)]
+    pub(super) rows_touched: usize,
+}
+
+/// How a partition's state changed in a refresh.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct SeverityChange {
+    pub(super) from: PartitionSeverity,
+    pub(super) to: PartitionSeverity,
+}
+
+impl ObservedPartitions {
+    pub(super) fn get(&self, id: PartitionId) -> Option<&ObservedPartition> {
+        self.map.get(&id)
+    }
+
+    pub(super) fn by_name(&self, topic: &str, partition: i32) -> Option<&ObservedPartition> {
+        self.map.get(self.names.get(&PartitionName::new(topic, partition))?)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &ObservedPartition> {
+        self.map.values()
+    }
+
+    pub(super) fn ids(&self) -> Vec<PartitionId> {
+        self.map.iter().map(|(id, _)| *id).collect()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.map.len()
+    }
+
+    pub(super) fn totals(&self) -> PartitionTotals {
+        self.tally.totals
+    }
+
+    pub(super) fn topics(&mut self) -> &mut ObservedTopics {
+        &mut self.tally.topics
+    }
+
+    /// The rate of writes to a topic, and its state.
+    pub(super) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
+        self.tally.topics.topic_flow(name, samples)
+    }
+
+    pub(super) fn under_replicated(&self) -> u32 {
+        self.tally.under_replicated
+    }
+
+    pub(super) fn broker_load(&self, broker: BrokerId) -> BrokerLoad {
+        self.tally.shares.get(&broker).copied().unwrap_or_default()
+    }
+
+    /// The partitions with this prefix, by name.
+    pub(super) fn starting_with(&self, start: &str) -> impl Iterator<Item = &PartitionName> {
+        let topic = start.rsplit_once('-').map_or(start, |(topic, _)| topic).to_owned();
+        let from = PartitionName::new(&topic, i32::MIN);
+        self.names.range(from..).map(|(name, _)| name).take_while(move |name| name.topic.starts_with(topic.as_str()))
+    }
+
+    /// The partitions of a topic, by number.
+    pub(super) fn of_topic(&self, topic: &str) -> impl Iterator<Item = &PartitionName> {
+        let names = self.names.range(PartitionName::new(topic, i32::MIN)..).map(|(name, _)| name);
+        names.take_while(move |name| *name.topic == *topic)
+    }
+
+    /// The partitions before and after one, by name.
+    pub(super) fn neighbours(&self, name: &PartitionName) -> (Option<PartitionName>, Option<PartitionName>) {
+        use std::ops::Bound::{Excluded, Unbounded};
+        let before = self.names.range(..name.clone()).next_back();
+        let after = self.names.range((Excluded(name.clone()), Unbounded)).next();
+        (before.map(|(name, _)| name.clone()), after.map(|(name, _)| name.clone()))
+    }
+
+    /// Adds a new partition. The caller refreshes it.
+    pub(super) fn add(&mut self, partition: ObservedPartition) {
+        self.remove_one(partition.id);
+        Arc::make_mut(&mut self.names).insert(partition.name.clone(), partition.id);
+        let mut partition = partition;
+        partition.counted.severity = PartitionSeverity::Healthy;
+        self.tally.update(&partition, true);
+        self.map.insert(partition.id, partition);
+    }
+
+    /// Removes all partitions of a topic.
+    pub(super) fn remove_topic(&mut self, topic: TopicId) {
+        let first = PartitionId::new(topic, i32::MIN);
+        let from = self.map.iter_from(&first).map(|(id, _)| *id);
+        let removed: Vec<PartitionId> = from.take_while(|id| id.topic == topic).collect();
+        removed.into_iter().for_each(|id| self.remove_one(id));
+    }
+
+    pub(super) fn remove_one(&mut self, id: PartitionId) {
+        self.rates.remove(&id);
+        if let Some(partition) = self.map.remove(&id) {
+            self.tally.update(&partition, false);
+            self.tally.topics.remove_if_empty(&partition.name.topic);
+            if self.names.get(&partition.name) == Some(&id) {
+                Arc::make_mut(&mut self.names).remove(&partition.name);
+            }
+        }
+    }
+
+    /// The changes that follow from the snapshot of a replica; `None`: there are none.
+    pub(super) fn replica_update(
+        &mut self,
+        at_ms: u64,
+        broker: BrokerId,
+        replica: &ReplicaSnapshot,
+    ) -> Option<ReplicaUpdate> {
+        let partition = self.map.get(&replica.partition)?;
+        partition.replica_update(self.rates.entry(replica.partition).or_default(), at_ms, broker, replica)
+    }
+
+    /// A copy without the measurements.
+    pub(super) fn clone_for_recording(&self) -> ObservedPartitions {
+        let (map, names, tally) = (self.map.clone(), Arc::clone(&self.names), self.tally.clone());
+        ObservedPartitions { map, names, tally, rates: BTreeMap::new(), rows_touched: 0 }
+    }
+
+    /// Changes a partition, and updates all counts and orders. `None`: there is no such partition, or nothing changes.
+    pub(super) fn update<T>(
+        &mut self,
+        id: PartitionId,
+        now_ms: u64,
+        liveness: &BrokerLiveness,
+        change: impl FnOnce(&mut ObservedPartition) -> Option<T>,
+    ) -> Option<(T, SeverityChange)> {
+        let partition = self.map.get_mut(&id)?;
+        let changed = change(partition);
+        changed.map(|changed| {
+            let counted = partition.contribution(now_ms, liveness);
+            let transition = SeverityChange { from: partition.counted.severity, to: counted.severity };
+            if counted != partition.counted {
+                self.tally.update(partition, false);
+                partition.counted = counted;
+                self.tally.update(partition, true);
+            }
+            if transition.from != transition.to {
+                partition.severity_since_ms = match transition.to {
+                    PartitionSeverity::Stalled => partition.stalled_since_ms.unwrap_or(now_ms),
+                    _ => now_ms,
+                };
+            }
+            (changed, transition)
+        })
+    }
+
+    /// The requested window of rows.
+    pub(super) fn rows(&mut self, request: &ViewRequest, liveness: &BrokerLiveness) -> PartitionRows {
+        if !self.tally.listing.is_built_for(request) {
+            self.rebuild_listing(request);
+        }
+        let listing = &self.tally.listing;
+        let row = |key: &RowKey| match listing.folded.get(&key.3.topic).filter(|_| key.3.is_all_of_topic()) {
+            Some(folded) => Some(folded_row(&key.3, *folded)),
+            None => self.names.get(&key.3).and_then(|id| self.map.get(id)).map(|found| found.row(liveness)),
+        };
+        let rows: Vec<_> = listing.rows.iter_from(request.first_row).take(request.row_count).filter_map(row).collect();
+        let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
+        let selected = selected.and_then(|name| {
+            if name.is_all_of_topic() {
+                return listing.folded.get(&name.topic).map(|folded| listing.folded_key(&name.topic, *folded));
+            }
+            let partition = self.map.get(self.names.get(name)?)?;
+            (!listing.folds(partition)).then(|| listing.key(partition))
+        });
+        self.rows_touched += rows.len();
+        PartitionRows {
+            total: listing.rows.len(),
+            attention_total: listing.rows.count_while(|key| key.0 < PartitionSeverity::Healthy as u8),
+            first: request.first_row,
+            selected_index: selected.map(|key| listing.rows.rank(&key)),
+            rows,
+        }
+    }
+
+    fn rebuild_listing(&mut self, request: &ViewRequest) {
+        let mut listing = Listing {
+            sort: request.sort,
+            filter: request.filter.clone(),
+            opened: request.opened.clone(),
+            ..Listing::default()
+        };
+        self.rows_touched += self.map.len();
+        let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));
+        let (folded, shown): (Vec<&ObservedPartition>, Vec<&ObservedPartition>) =
+            passing.partition(|one| listing.folds(one));
+        listing.rows = shown.into_iter().map(|partition| listing.key(partition)).collect();
+        folded.into_iter().for_each(|partition| listing.add(partition));
+        self.tally.listing = listing;
+    }
+
+    /// At most three of each severity except healthy, worst first.
+    pub(super) fn worst(&self, liveness: &BrokerLiveness) -> Vec<WorstPartition> {
+        let severities = [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy];
+        let first = |severity: PartitionSeverity| {
+            let from = (severity, false, PartitionName::new("", i32::MIN));
+            self.tally.attention.range(from..).take_while(move |(found, ..)| *found == severity).take(3)
+        };
+        let describe = |(severity, _, name): &(PartitionSeverity, bool, PartitionName)| {
+            let partition = self.map.get(self.names.get(name)?)?;
+            Some(WorstPartition {
+                name: name.clone(),
+                severity: *severity,
+                since_ms: partition.severity_since_ms,
+                waits_for: partition.waits_for(*severity, liveness),
+            })
+        };
+        severities.into_iter().flat_map(first).filter_map(describe).collect()
+    }
+
+    /// Partitions that are not healthy, worst first.
+    pub(super) fn unhealthy(&self) -> impl Iterator<Item = PartitionId> {
+        self.tally.attention.iter().filter_map(|(.., name)| self.names.get(name).copied())
+    }
+
+    /// The partitions in a window of rows, in the order of the last request.
+    pub(super) fn window(&self, first: usize, count: usize) -> impl Iterator<Item = PartitionId> {
+        self.tally.listing.rows.iter_from(first).take(count).filter_map(|(.., name)| self.names.get(name).copied())
+    }
+
+    /// Their size in memory, without the data that they share with others.
+    pub(super) fn unshared_bytes(&self, other: &ObservedPartitions) -> usize {
+        let own = self.map.unshared_bytes(&other.map, ObservedPartition::memory_bytes);
+        let names = if Arc::ptr_eq(&self.names, &other.names) { 0 } else { self.names.len() * 2 * NAME_BYTES };
+        let (tally, theirs) = (&self.tally, &other.tally);
+        let is_shared = Arc::ptr_eq(&tally.attention, &theirs.attention);
+        let attention = if is_shared { 0 } else { tally.attention.len() * NAME_BYTES };
+        let listed = tally.listing.rows.unshared_bytes(&theirs.listing.rows);
+        own + names + attention + listed + tally.shares.len() * 64 + tally.topics.unshared_bytes(&theirs.topics)
+    }
+}

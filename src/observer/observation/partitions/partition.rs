@@ -1,0 +1,495 @@
+//! The state of one partition: the controller's decision, each broker's latest report about its replica, and what
+//! follows from both.
+//!
+//! Invariants: the state never returns to an earlier leader epoch. An unknown number is `None`. The last report of a
+//! dead broker stays, and is marked as such.
+//!
+//! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
+
+use super::super::meter::RateMeter;
+use crate::view::{FoldedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
+use kafkarium_command::values::join_ids;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::observe::{self, ElectionReason, EventId, ReplicaSnapshot};
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// A high watermark that does not move for less than this, in milliseconds, only waits for the next fetch.
+pub(in super::super) const STALL_MS: u64 = 300;
+
+/// The state of a broker, as far as its replicas depend on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in super::super) enum Liveness {
+    /// It answers.
+    Up {
+        /// It has come back and has not caught up yet.
+        is_back: bool,
+    },
+    Starting,
+    Suspended,
+    /// Its process has ended, or it cannot be reached.
+    Dead,
+}
+
+/// The states of all brokers.
+pub(in super::super) type BrokerLiveness = BTreeMap<BrokerId, Liveness>;
+
+pub(in super::super) fn liveness_of(liveness: &BrokerLiveness, broker: BrokerId) -> Liveness {
+    liveness.get(&broker).copied().unwrap_or(Liveness::Dead)
+}
+
+fn is_up(liveness: &BrokerLiveness, broker: BrokerId) -> bool {
+    matches!(liveness_of(liveness, broker), Liveness::Up { .. })
+}
+
+/// A broker's last report of its replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in super::super) struct ReplicaReport {
+    pub(in super::super) broker: BrokerId,
+    pub(in super::super) role: observe::ReplicaRole,
+    pub(in super::super) leader_epoch: i32,
+    pub(in super::super) log_start: i64,
+    pub(in super::super) log_end: i64,
+    pub(in super::super) persisted_end: i64,
+    pub(in super::super) high_watermark: i64,
+    pub(in super::super) size_bytes: u64,
+    /// It is catching up with the leader.
+    #[serde(rename = "gains")]
+    pub(in super::super) is_catching_up: bool,
+}
+
+/// The measurements behind a partition's rates. They are not part of it, so that measuring alone changes no recorded data.
+#[derive(Debug, Clone, Copy, Default)]
+pub(in super::super) struct PartitionRates {
+    watermark: RateMeter,
+    end: RateMeter,
+}
+
+/// A broker's report of its replica, if it changes something.
+#[derive(Debug, Clone, Copy)]
+pub(in super::super) struct ReplicaUpdate {
+    report: ReplicaReport,
+    of_leader: Option<LeaderReport>,
+}
+
+/// The data that only the leader reports.
+#[derive(Debug, Clone, Copy)]
+struct LeaderReport {
+    stalled_since_ms: Option<u64>,
+    watermark_per_s: u64,
+    end_per_s: u64,
+}
+
+/// The time and id of an event about a partition, which outlives the event ring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in super::super) struct EventRef {
+    pub(in super::super) at_ms: u64,
+    pub(in super::super) event: EventId,
+}
+
+/// What a partition adds to the totals.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in super::super) struct PartitionContribution {
+    pub(in super::super) severity: PartitionSeverity,
+    pub(in super::super) is_under_replicated: bool,
+    pub(in super::super) leader: Option<BrokerId>,
+    /// Records a second that its leader appends.
+    pub(in super::super) records_per_s: u64,
+    /// Every replica: whether it is out of sync, and its lag in records.
+    pub(in super::super) replicas: Vec<(BrokerId, bool, u64)>,
+    /// The largest lag of a replica, in records.
+    pub(in super::super) behind_max: u64,
+    /// Records a second by which the high watermark grows.
+    pub(in super::super) watermark_per_s: u64,
+    /// Bytes in the leader's log, or in the largest replica while there is no leader.
+    pub(in super::super) bytes: u64,
+    /// During a reassignment: the bytes that its new replicas have, and that they will have.
+    pub(in super::super) moving: Option<(u64, u64)>,
+}
+
+/// The observed state of one partition: the controller's decision and the latest report of each replica.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in super::super) struct ObservedPartition {
+    pub(in super::super) id: PartitionId,
+    pub(in super::super) name: PartitionName,
+    /// Shared by copies, because only decisions change it.
+    #[serde(with = "super::super::once")]
+    pub(in super::super) state: Arc<PartitionState>,
+    pub(in super::super) min_isr: u32,
+    #[serde(rename = "seen")]
+    pub(in super::super) replica_reports: Vec<ReplicaReport>,
+    pub(in super::super) leader_since_ms: u64,
+    /// The last leader, even if there is none now.
+    pub(in super::super) last_leader: Option<BrokerId>,
+    pub(in super::super) election: Option<(EventRef, ElectionReason)>,
+    pub(in super::super) isr_change: Option<EventRef>,
+    /// The ISR in the last event, which the text of the next one compares with.
+    #[serde(rename = "isr_told")]
+    pub(in super::super) last_event_isr: Vec<BrokerId>,
+    /// The newest leader epoch and its first offset: what an older leader wrote beyond will be truncated.
+    pub(in super::super) epoch_start: Option<(i32, i64)>,
+    pub(in super::super) high_watermark: Option<i64>,
+    pub(in super::super) stalled_since_ms: Option<u64>,
+    pub(in super::super) severity_since_ms: u64,
+    watermark_per_s: u64,
+    end_per_s: u64,
+    pub(in super::super) counted: PartitionContribution,
+}
+
+impl ObservedPartition {
+    pub(in super::super) fn new(
+        id: PartitionId,
+        name: PartitionName,
+        state: PartitionState,
+        min_isr: u32,
+        at_ms: u64,
+    ) -> Self {
+        ObservedPartition {
+            id,
+            name,
+            min_isr,
+            replica_reports: Vec::with_capacity(state.replicas.len()),
+            leader_since_ms: at_ms,
+            last_leader: state.leader,
+            election: None,
+            isr_change: None,
+            last_event_isr: state.isr.clone(),
+            epoch_start: None,
+            high_watermark: None,
+            stalled_since_ms: None,
+            severity_since_ms: at_ms,
+            watermark_per_s: 0,
+            end_per_s: 0,
+            counted: PartitionContribution::default(),
+            state: Arc::new(state),
+        }
+    }
+
+    /// Its size in memory, without the controller's state.
+    pub(in super::super) fn memory_bytes(&self) -> usize {
+        let listed = self.last_event_isr.capacity() * size_of::<BrokerId>();
+        let report = self.replica_reports.capacity() * size_of::<ReplicaReport>();
+        size_of::<ObservedPartition>()
+            + listed
+            + report
+            + self.counted.replicas.capacity() * size_of::<(BrokerId, bool, u64)>()
+    }
+
+    /// Adopts a decision of the controller. Returns the former leader if another broker has taken over.
+    pub(in super::super) fn apply_state(&mut self, at_ms: u64, state: PartitionState) -> Option<BrokerId> {
+        let state = if state.leader_epoch < self.state.leader_epoch {
+            // An event was newer than the metadata.
+            PartitionState { leader: self.state.leader, leader_epoch: self.state.leader_epoch, ..state }
+        } else {
+            state
+        };
+        let deposed = self.set_leader(at_ms, state.leader, state.leader_epoch);
+        self.state = Arc::new(state);
+        deposed
+    }
+
+    /// Sets the leader of a new epoch. Returns the former leader if another broker has taken over.
+    pub(in super::super) fn set_leader(
+        &mut self,
+        at_ms: u64,
+        leader: Option<BrokerId>,
+        epoch: i32,
+    ) -> Option<BrokerId> {
+        if epoch <= self.state.leader_epoch {
+            return None;
+        }
+        let state = Arc::make_mut(&mut self.state);
+        (state.leader, state.leader_epoch) = (leader, epoch);
+        self.leader_since_ms = at_ms;
+        let before = self.last_leader;
+        if leader.is_some() {
+            self.last_leader = leader;
+        }
+        before.filter(|before| leader.is_some_and(|leader| leader != *before))
+    }
+
+    /// Returns to the committed metadata, because the decision in a newer event was never committed.
+    pub(in super::super) fn revert_to(&mut self, state: PartitionState) {
+        self.last_leader = state.leader.or(self.last_leader);
+        self.last_event_isr.clone_from(&state.isr);
+        self.state = Arc::new(state);
+    }
+
+    /// The changes that follow from a broker's report of its replica; `None`: there are none.
+    pub(in super::super) fn replica_update(
+        &self,
+        rates: &mut PartitionRates,
+        at_ms: u64,
+        broker: BrokerId,
+        replica: &ReplicaSnapshot,
+    ) -> Option<ReplicaUpdate> {
+        let leader_end = self.reference_end();
+        let before = self.report_of(broker);
+        let gap = |end: i64| leader_end.map(|leader_end| leader_end - end);
+        let report = ReplicaReport {
+            broker,
+            role: replica.role,
+            leader_epoch: replica.leader_epoch,
+            log_start: replica.log_start,
+            log_end: replica.log_end,
+            persisted_end: replica.persisted_end,
+            high_watermark: replica.high_watermark,
+            size_bytes: replica.size_bytes,
+            is_catching_up: before.is_some_and(|before| {
+                gap(replica.log_end) < gap(before.log_end)
+                    || (before.is_catching_up && replica.log_end > before.log_end)
+            }),
+        };
+        let is_same = before == Some(&report);
+        let leads = self.state.leader == Some(broker)
+            && replica.role == observe::ReplicaRole::Leader
+            && replica.leader_epoch >= self.state.leader_epoch;
+        if !leads {
+            return (!is_same).then_some(ReplicaUpdate { report, of_leader: None });
+        }
+        let unsigned = |offset: i64| u64::try_from(offset).unwrap_or(0);
+        let (watermark, end) = (unsigned(replica.high_watermark), unsigned(replica.log_end));
+        let stalled_since_ms = replica.stalled_since.map(|since| since.as_millis());
+        let is_unchanged = is_same
+            && rates.watermark.is_unchanged(watermark)
+            && rates.end.is_unchanged(end)
+            && self.stalled_since_ms.is_none()
+            && stalled_since_ms.is_none();
+        rates.watermark.record(at_ms, watermark);
+        rates.end.record(at_ms, end);
+        let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
+        let of_leader = Some(LeaderReport { stalled_since_ms, watermark_per_s, end_per_s });
+        (!is_unchanged).then_some(ReplicaUpdate { report, of_leader })
+    }
+
+    /// Stores a report.
+    pub(in super::super) fn apply_update(&mut self, update: ReplicaUpdate) {
+        let report = update.report;
+        match self.replica_reports.iter_mut().find(|known| known.broker == report.broker) {
+            Some(known) => *known = report,
+            None => self.replica_reports.push(report),
+        }
+        if let Some(leader_report) = update.of_leader {
+            self.high_watermark = Some(report.high_watermark);
+            self.stalled_since_ms = leader_report.stalled_since_ms;
+            (self.watermark_per_s, self.end_per_s) = (leader_report.watermark_per_s, leader_report.end_per_s);
+        }
+    }
+
+    /// Sets the offsets of a dead broker's replica, as read from its store.
+    pub(in super::super) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
+        match self.replica_reports.iter_mut().find(|report| report.broker == broker) {
+            Some(report) => {
+                (report.log_start, report.log_end) = (log_start, log_end);
+                report.persisted_end = report.persisted_end.min(log_end);
+            }
+            // It ended before it could report a new partition.
+            None if self.state.replicas.contains(&broker) => self.replica_reports.push(ReplicaReport {
+                broker,
+                role: observe::ReplicaRole::Idle,
+                leader_epoch: self.state.leader_epoch,
+                log_start,
+                log_end,
+                persisted_end: log_end,
+                high_watermark: log_start,
+                size_bytes: 0,
+                is_catching_up: false,
+            }),
+            None => {}
+        }
+    }
+
+    pub(in super::super) fn report_of(&self, broker: BrokerId) -> Option<&ReplicaReport> {
+        self.replica_reports.iter().find(|report| report.broker == broker)
+    }
+
+    /// The leader that can be reached.
+    pub(in super::super) fn leader(&self, liveness: &BrokerLiveness) -> Option<BrokerId> {
+        self.state.reachable_leader(|broker| is_up(liveness, broker))
+    }
+
+    /// The log end offset that replicas are compared with: the leader's, or the highest.
+    fn reference_end(&self) -> Option<i64> {
+        let of_leader = self.state.leader.and_then(|leader| self.report_of(leader)).map(|report| report.log_end);
+        of_leader.or_else(|| self.replica_reports.iter().map(|report| report.log_end).max())
+    }
+
+    /// The only broker that has every acknowledged record.
+    pub(in super::super) fn last_complete_replica(&self) -> Option<BrokerId> {
+        match (self.state.isr.as_slice(), self.state.elr.as_slice()) {
+            ([only], []) | ([], [only]) => Some(*only),
+            _ => None,
+        }
+    }
+
+    /// The member of the ISR that holds the high watermark back: the follower that has persisted the least.
+    pub(in super::super) fn slowest_in_sync(&self) -> Option<BrokerId> {
+        let others = self.state.isr.iter().filter(|broker| Some(**broker) != self.state.leader);
+        let end = |broker: &BrokerId| self.report_of(*broker).map_or(-1, |report| report.persisted_end);
+        others.copied().min_by_key(end)
+    }
+
+    /// The broker that blocks the partition.
+    pub(in super::super) fn waits_for(
+        &self,
+        severity: PartitionSeverity,
+        liveness: &BrokerLiveness,
+    ) -> Option<BrokerId> {
+        match severity {
+            PartitionSeverity::NoLeader => self.last_complete_replica().filter(|broker| !is_up(liveness, *broker)),
+            PartitionSeverity::Stalled if self.state.isr.len() < self.min_isr as usize => {
+                self.state.replicas.iter().copied().find(|broker| !self.state.isr.contains(broker))
+            }
+            PartitionSeverity::Stalled => self.slowest_in_sync(),
+            PartitionSeverity::MissingCopy => {
+                self.state.replicas.iter().copied().find(|broker| !self.state.isr.contains(broker))
+            }
+            PartitionSeverity::Healthy => None,
+        }
+    }
+
+    /// What the partition adds to the totals now.
+    pub(in super::super) fn contribution(&self, now_ms: u64, liveness: &BrokerLiveness) -> PartitionContribution {
+        let leader = self.leader(liveness);
+        let is_stalled = self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
+        let is_under_replicated = self.state.is_under_replicated();
+        let severity = match leader {
+            None => PartitionSeverity::NoLeader,
+            Some(_) if is_stalled => PartitionSeverity::Stalled,
+            Some(_) if is_under_replicated => PartitionSeverity::MissingCopy,
+            Some(_) => PartitionSeverity::Healthy,
+        };
+        let replica = |broker: &BrokerId| (*broker, !self.state.isr.contains(broker), self.replica_lag(*broker).0);
+        let replicas: Vec<_> = self.state.replicas.iter().map(replica).collect();
+        PartitionContribution {
+            severity,
+            is_under_replicated,
+            leader,
+            records_per_s: leader.map_or(0, |_| self.end_per_s),
+            watermark_per_s: leader.map_or(0, |_| self.watermark_per_s),
+            behind_max: replicas.iter().map(|(_, _, behind)| *behind).max().unwrap_or(0),
+            bytes: self.bytes(),
+            moving: self.reassignment_bytes(),
+            replicas,
+        }
+    }
+
+    /// During a reassignment: the bytes that its new replicas have, and that they will have.
+    fn reassignment_bytes(&self) -> Option<(u64, u64)> {
+        let total = self.bytes();
+        let copied = |broker: &BrokerId| match self.report_of(*broker) {
+            _ if self.state.isr.contains(broker) => total,
+            report => report.map_or(0, |report| report.size_bytes.min(total)),
+        };
+        let adding = &self.state.adding;
+        self.state
+            .is_reassigning()
+            .then(|| (adding.iter().map(copied).sum(), total.saturating_mul(adding.len() as u64)))
+    }
+
+    fn bytes(&self) -> u64 {
+        let of_leader = self.state.leader.and_then(|leader| self.report_of(leader)).map(|report| report.size_bytes);
+        of_leader.or_else(|| self.replica_reports.iter().map(|report| report.size_bytes).max()).unwrap_or(0)
+    }
+
+    /// The lag of a replica in records, and how many of its own records it will truncate.
+    pub(in super::super) fn replica_lag(&self, broker: BrokerId) -> (u64, u64) {
+        let (Some(end), Some(report)) = (self.reference_end(), self.report_of(broker)) else { return (0, 0) };
+        if self.state.leader == Some(broker) {
+            return (0, 0);
+        }
+        // Beyond the start of the newest epoch, records of a replica in an older epoch diverge from the leader's.
+        let to_cut = match self.epoch_start {
+            Some((epoch, start)) if report.leader_epoch < epoch && report.log_end > start => report.log_end - start,
+            _ => (report.log_end - end).max(0),
+        };
+        let shared = report.log_end - to_cut;
+        let unsigned = |records: i64| u64::try_from(records).unwrap_or(0);
+        (unsigned(end - shared), unsigned(to_cut))
+    }
+
+    fn replica_role(&self, broker: BrokerId, leader: Option<BrokerId>, liveness: &BrokerLiveness) -> ReplicaRole {
+        let in_isr = self.state.isr.contains(&broker);
+        let report = self.report_of(broker);
+        let is_back = match liveness_of(liveness, broker) {
+            Liveness::Dead if self.last_complete_replica() == Some(broker) => return ReplicaRole::LastComplete,
+            Liveness::Dead => return ReplicaRole::Dead,
+            Liveness::Suspended => return ReplicaRole::Suspended,
+            Liveness::Starting => return ReplicaRole::CatchingUp,
+            Liveness::Up { is_back } => is_back,
+        };
+        if leader == Some(broker) {
+            ReplicaRole::Leader
+        } else if report.is_some_and(|report| report.role == observe::ReplicaRole::Truncating) {
+            ReplicaRole::Truncating
+        } else if in_isr {
+            ReplicaRole::InSync
+        } else if is_back || self.state.adding.contains(&broker) || report.is_some_and(|report| report.is_catching_up) {
+            ReplicaRole::CatchingUp
+        } else {
+            ReplicaRole::OutOfSync
+        }
+    }
+
+    /// Its row in the console.
+    pub(in super::super) fn row(&self, liveness: &BrokerLiveness) -> PartitionRow {
+        let leader = self.leader(liveness);
+        let severity = self.counted.severity;
+        let replica = |broker: &BrokerId| {
+            let (behind, to_truncate) = self.replica_lag(*broker);
+            let report = self.report_of(*broker);
+            ReplicaBar {
+                broker: *broker,
+                role: self.replica_role(*broker, leader, liveness),
+                log_start: report.map_or(0, |report| report.log_start),
+                log_end: report.map(|report| report.log_end),
+                behind,
+                to_truncate,
+                in_isr: self.state.isr.contains(broker),
+            }
+        };
+        let log_start = leader.and_then(|leader| self.report_of(leader)).map(|report| report.log_start);
+        PartitionRow {
+            name: self.name.clone(),
+            folded: FoldedPartitions::default(),
+            severity,
+            leader,
+            leader_epoch: self.state.leader_epoch,
+            leader_since_ms: self.leader_since_ms,
+            is_under_replicated: self.counted.is_under_replicated,
+            isr: self.state.isr.clone(),
+            elr: self.state.elr.clone(),
+            min_isr: self.min_isr,
+            replicas: self.state.replicas.iter().map(replica).collect(),
+            log_start: log_start
+                .or_else(|| self.replica_reports.iter().map(|report| report.log_start).min())
+                .unwrap_or(0),
+            high_watermark: self.high_watermark,
+            records_per_s: leader.and(self.high_watermark).map(|_| self.watermark_per_s),
+            stalled_since_ms: self.stalled_since_ms.filter(|_| severity == PartitionSeverity::Stalled),
+            reason: self.reason(liveness),
+        }
+    }
+
+    fn reason(&self, liveness: &BrokerLiveness) -> String {
+        let severity = self.counted.severity;
+        match (severity, self.waits_for(severity, liveness)) {
+            (PartitionSeverity::NoLeader, waits_for) => match (self.state.leader, waits_for) {
+                (_, Some(broker)) if self.state.leader.is_none() => format!("waits for {broker}"),
+                (Some(leader), _) if liveness_of(liveness, leader) == Liveness::Suspended => {
+                    format!("{leader} is suspended")
+                }
+                (Some(leader), _) => format!("{leader} is down"),
+                (None, _) => "no replica is eligible".to_owned(),
+            },
+            (PartitionSeverity::Stalled, _) if self.state.isr.len() < self.min_isr as usize => {
+                format!("{} of {} in sync", self.state.isr.len(), self.min_isr)
+            }
+            (PartitionSeverity::Stalled, Some(broker)) => format!("waits for {broker}"),
+            _ if !self.state.adding.is_empty() => format!("moves to {}", join_ids(&self.state.adding)),
+            _ => String::new(),
+        }
+    }
+}

@@ -1,0 +1,326 @@
+//! Topics with the sums of their partitions, updated with each change of a partition.
+//!
+//! Invariants: the counts of a topic are exact. A change costs O(log n), and a view costs its visible rows; only a new
+//! filter needs a pass over all topics. Rates are sampled once a second, for topics that are or were written to.
+//!
+//! Not here: single partitions (`partitions`) and settings (`engine::controller`).
+
+use super::super::meter::SampleRing;
+use super::super::shared_map::SharedMap;
+use super::partition::PartitionContribution;
+use super::ranked_set::RankedSet;
+use crate::view::{
+    PartitionSeverity, PipelineTopic, PlacementRequest, PlacementView, SettingSource, TopicDetail, TopicRow,
+    TopicSetting, TopicSort, TopicSums, TopicsRequest, TopicsView,
+};
+use kafkarium_engine::config::ClusterConfig;
+use kafkarium_engine::controller::config_entries;
+use kafkarium_engine::controller::configs::{self, ConfigSource};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::controller::placement::ReplicaPlacer;
+use kafkarium_engine::controller::record::ConfigResource;
+use kafkarium_engine::prng::Prng;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The interval between samples of a rate, in milliseconds.
+const RATE_EVERY_MS: u64 = 1_000;
+/// How many samples are kept of each topic.
+const RATES: usize = 60;
+
+/// Whether a topic is internal.
+pub(in super::super) fn is_internal(topic: &str) -> bool {
+    topic.starts_with("__")
+}
+
+/// Sums over the partitions of a topic.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct TopicCounters {
+    partitions: u32,
+    no_leader: u32,
+    stalled: u32,
+    missing_copy: u32,
+    under_replicated: u32,
+    moving: u32,
+    records_per_s: u64,
+    bytes: u64,
+    rates: SampleRing<u64>,
+    /// It was written to since it became known.
+    is_sampled: bool,
+}
+
+impl Default for TopicCounters {
+    fn default() -> TopicCounters {
+        TopicCounters {
+            partitions: 0,
+            no_leader: 0,
+            stalled: 0,
+            missing_copy: 0,
+            under_replicated: 0,
+            moving: 0,
+            records_per_s: 0,
+            bytes: 0,
+            rates: SampleRing::new(RATE_EVERY_MS, RATES),
+            is_sampled: false,
+        }
+    }
+}
+
+impl TopicCounters {
+    fn severity(&self) -> PartitionSeverity {
+        if self.no_leader > 0 {
+            PartitionSeverity::NoLeader
+        } else if self.stalled > 0 {
+            PartitionSeverity::Stalled
+        } else if self.missing_copy > 0 {
+            PartitionSeverity::MissingCopy
+        } else {
+            PartitionSeverity::Healthy
+        }
+    }
+}
+
+/// The order of the rows: by size if requested, then the worst first, internal topics last, then by name.
+type TopicRowKey = (u64, PartitionSeverity, bool, Arc<str>);
+
+/// The rows that match a filter, in order.
+#[derive(Debug, Clone, Default)]
+struct Listing {
+    internal: bool,
+    filter: String,
+    sort: TopicSort,
+    rows: RankedSet<TopicRowKey>,
+    /// It comes from a file, which has no rows.
+    is_unsorted: bool,
+}
+
+impl Listing {
+    fn unsorted() -> Listing {
+        Listing { is_unsorted: true, ..Listing::default() }
+    }
+
+    fn key(&self, name: &Arc<str>, topic: &TopicCounters) -> TopicRowKey {
+        let name = Arc::clone(name);
+        match self.sort {
+            TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
+            TopicSort::Name => (0, PartitionSeverity::Healthy, false, name),
+            TopicSort::Size => (u64::MAX - topic.bytes, PartitionSeverity::Healthy, false, name),
+        }
+    }
+
+    fn matches_filter(&self, name: &str) -> bool {
+        if is_internal(name) && !self.internal {
+            return false;
+        }
+        let (is_inverted, pattern) = match self.filter.strip_prefix('!') {
+            Some(pattern) => (true, pattern),
+            None => (false, self.filter.as_str()),
+        };
+        pattern.is_empty() || name.to_lowercase().contains(&pattern.to_lowercase()) != is_inverted
+    }
+}
+
+/// All topics of a cluster, with the sums of their partitions and their order in the console.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(in super::super) struct ObservedTopics {
+    known: SharedMap<Arc<str>, TopicCounters>,
+    own: TopicSums,
+    internal: TopicSums,
+    #[serde(skip, default = "Listing::unsorted")]
+    listing: Listing,
+    sampled_at: Option<u64>,
+    /// How many rows were built or compared for views. A test compares it with the size of the window.
+    #[serde(skip)]
+    pub(in super::super) rows_touched: usize,
+}
+
+impl ObservedTopics {
+    /// Adds a partition to the sums of its topic, or removes it.
+    pub(in super::super) fn update(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
+        let is_new = self.known.get(name).is_none();
+        if is_new {
+            self.known.insert(Arc::clone(name), TopicCounters::default());
+        }
+        let topic = self.known.get_mut(name).expect("it was put in");
+        let before = self.listing.key(name, topic);
+        let sums = if is_internal(name) { &mut self.internal } else { &mut self.own };
+        let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
+        let sum = |number: &mut u64, by: u64| *number = if add { *number + by } else { *number - by };
+        step(&mut topic.partitions);
+        step(&mut sums.partitions);
+        match counted.severity {
+            PartitionSeverity::NoLeader => step(&mut topic.no_leader),
+            PartitionSeverity::Stalled => step(&mut topic.stalled),
+            PartitionSeverity::MissingCopy => step(&mut topic.missing_copy),
+            PartitionSeverity::Healthy => {}
+        }
+        if counted.is_under_replicated {
+            step(&mut topic.under_replicated);
+        }
+        if counted.moving.is_some() {
+            step(&mut topic.moving);
+        }
+        sum(&mut topic.records_per_s, counted.records_per_s);
+        sum(&mut topic.bytes, counted.bytes);
+        sum(sums.bytes.get_or_insert(0), counted.bytes);
+        topic.is_sampled |= topic.records_per_s > 0;
+        sums.topics += u32::from(is_new);
+        let after = self.listing.key(name, topic);
+        if (is_new || before != after) && self.listing.matches_filter(name) {
+            self.listing.rows.remove(&before);
+            self.listing.rows.insert(after);
+        }
+    }
+
+    /// The rate of writes to a topic, and its state.
+    pub(in super::super) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
+        let topic = self.known.get(name)?;
+        Some(PipelineTopic {
+            records_per_s: topic.records_per_s,
+            severity: topic.severity(),
+            history: topic.rates.newest(samples.clamp(1, RATES)),
+            ..PipelineTopic::default()
+        })
+    }
+
+    /// Removes a topic that has no partition any more.
+    pub(in super::super) fn remove_if_empty(&mut self, name: &Arc<str>) {
+        if self.known.get(name).is_some_and(|topic| topic.partitions == 0)
+            && let Some(topic) = self.known.remove(name)
+        {
+            self.listing.rows.remove(&self.listing.key(name, &topic));
+            let sums = if is_internal(name) { &mut self.internal } else { &mut self.own };
+            sums.topics -= 1;
+        }
+    }
+
+    /// Samples the rates, at most once per interval.
+    pub(in super::super) fn sample(&mut self, at_ms: u64) {
+        let slot = at_ms / RATE_EVERY_MS;
+        if self.sampled_at == Some(slot) {
+            return;
+        }
+        self.sampled_at = Some(slot);
+        let sampled = self.known.iter().filter(|(_, topic)| topic.is_sampled);
+        let names: Vec<Arc<str>> = sampled.map(|(name, _)| Arc::clone(name)).collect();
+        for name in &names {
+            let topic = self.known.get_mut(name).expect("it is known");
+            topic.rates.push(at_ms, topic.records_per_s);
+        }
+    }
+
+    /// Their size in memory, without the data that they share with others.
+    pub(in super::super) fn unshared_bytes(&self, other: &ObservedTopics) -> usize {
+        let known =
+            self.known.unshared_bytes(&other.known, |topic| size_of::<TopicCounters>() + topic.rates.memory_bytes());
+        known + self.listing.rows.unshared_bytes(&other.listing.rows)
+    }
+
+    /// The requested topics.
+    pub(in super::super) fn view(
+        &mut self,
+        request: &TopicsRequest,
+        image: &MetadataImage,
+        cluster: &ClusterConfig,
+    ) -> TopicsView {
+        let Listing { internal, filter, sort, is_unsorted, .. } = &self.listing;
+        if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
+            self.rebuild_listing(request);
+        }
+        let rows = &self.listing.rows;
+        let selected = request.selected.as_ref().filter(|name| self.listing.matches_filter(name));
+        let selected =
+            selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.key(name, topic))));
+        let selected_index = selected.unwrap_or(0);
+        let row = |key: &TopicRowKey| self.row(&key.3, request, image, cluster);
+        let detail = rows.iter_from(selected_index).next().and_then(row);
+        let window: Vec<TopicRow> = rows.iter_from(request.first_row).take(request.row_count).filter_map(row).collect();
+        self.rows_touched += window.len() + 1;
+        TopicsView {
+            rows: window,
+            first_row: request.first_row,
+            total: rows.len(),
+            own: TopicSums { bytes: self.own.bytes.or(Some(0)), ..self.own },
+            internal: TopicSums { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
+            selected_index,
+            detail: detail.map(|row| Box::new(TopicDetail { settings: settings(&row.name, image, cluster), row })),
+        }
+    }
+
+    fn rebuild_listing(&mut self, request: &TopicsRequest) {
+        let (internal, filter, sort) = (request.internal, request.filter.clone(), request.sort);
+        let listing = Listing { internal, filter, sort, ..Listing::default() };
+        self.rows_touched += self.known.len();
+        let passing = self.known.iter().filter(|(name, _)| listing.matches_filter(name));
+        let rows = passing.map(|(name, topic)| listing.key(name, topic)).collect();
+        self.listing = Listing { rows, ..listing };
+    }
+
+    fn row(
+        &self,
+        name: &Arc<str>,
+        request: &TopicsRequest,
+        image: &MetadataImage,
+        cluster: &ClusterConfig,
+    ) -> Option<TopicRow> {
+        let topic = self.known.get(name)?;
+        let own = image.configs.get(&ConfigResource::Topic(name.to_string()));
+        let first = image.topic_by_name(name).and_then(|topic| topic.partitions.values().next());
+        let config = configs::topic_config(image, cluster, name);
+        let policies = [(config.cleanup_compact, "compact"), (config.cleanup_delete, "delete")];
+        let cleanup: Vec<&str> = policies.iter().filter(|(is_on, _)| *is_on).map(|(_, word)| *word).collect();
+        Some(TopicRow {
+            name: Arc::clone(name),
+            internal: is_internal(name),
+            severity: topic.severity(),
+            partitions: topic.partitions,
+            replicas: first.map_or(0, |state| u32::try_from(state.replicas.len()).unwrap_or(u32::MAX)),
+            min_isr: u32::try_from(config.min_insync_replicas).unwrap_or(1),
+            no_leader: topic.no_leader,
+            stalled: topic.stalled,
+            under_replicated: topic.under_replicated,
+            moving: topic.moving,
+            records_per_s: topic.records_per_s,
+            rate_history: topic.rates.newest(request.spark_samples),
+            bytes: Some(topic.bytes),
+            cleanup: cleanup.join(","),
+            changed: own.map_or(0, |own| u32::try_from(own.len()).unwrap_or(u32::MAX)),
+            has_settings: true,
+        })
+    }
+}
+
+fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicSetting> {
+    let none = BTreeMap::new();
+    let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
+    let entries = config_entries::topic_entries(image, cluster, None, own);
+    let setting = |entry: config_entries::ConfigEntry| {
+        let def = entry.def?;
+        let set_by = match entry.source {
+            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => SettingSource::Topic,
+            ConfigSource::Broker | ConfigSource::Cluster => SettingSource::Brokers,
+            ConfigSource::Static => SettingSource::Start,
+            ConfigSource::Default => SettingSource::Default,
+        };
+        Some(TopicSetting { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
+    };
+    let mut settings: Vec<TopicSetting> = entries.into_iter().filter_map(setting).collect();
+    settings.sort_by_key(|setting| (setting.set_by, setting.name));
+    settings
+}
+
+/// The planned replicas of new partitions: an example, because the controller chooses the first broker at random.
+pub(in super::super) fn preview_placement(request: &PlacementRequest, image: &MetadataImage) -> PlacementView {
+    let replicas = usize::try_from(request.replicas).unwrap_or(usize::MAX);
+    let mut rng = Prng::new(u64::from(request.replicas));
+    let mut placer = ReplicaPlacer::new(image, &mut rng);
+    match placer.validate_replication_factor(replicas) {
+        Ok(()) => PlacementView {
+            request: request.clone(),
+            rows: (0..request.partitions).map(|_| placer.place(replicas)).collect(),
+            problem: String::new(),
+        },
+        Err(problem) => PlacementView { request: request.clone(), rows: Vec::new(), problem },
+    }
+}

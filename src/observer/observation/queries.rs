@@ -1,0 +1,263 @@
+//! Answers questions about the newest state: which brokers a BROKER argument means, whether a condition is true, which
+//! names exist.
+//!
+//! Invariants: an unknown value is `None`, never a guess. A leader that does not answer counts as no leader.
+//!
+//! Not here: waiting for a condition (the host asks again).
+
+use super::Observer;
+use super::attached::GroupLag;
+use super::partition::ObservedPartition as Known;
+use super::topics::is_internal;
+use crate::view::{BrokerState, GroupState, PartitionName, PartitionSeverity, PartitionView, TopicSummary};
+use kafkarium_command::predicate::{
+    ClusterMetric, ClusterQuery, GroupStats, PartitionMetric, ReplicaList, TopicAccess,
+};
+use kafkarium_command::values::Setting;
+use kafkarium_command::{BrokerSelector, CompletionSource, CompletionValue, PartitionArg, TopicCommand};
+use kafkarium_engine::controller::config_table;
+use kafkarium_engine::controller::record::ConfigResource;
+use kafkarium_engine::group::partition_of;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The maximum number of completions of one kind.
+const VALUES_MAX: usize = 200;
+
+/// The maximum number of groups that are listed as readers of a partition.
+const READERS_MAX: usize = 100;
+
+impl Observer {
+    /// A partition with its replicas, and the groups that read it.
+    pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionView> {
+        let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
+        Some(PartitionView { row, groups: self.groups.readers_of(name, READERS_MAX) })
+    }
+
+    pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
+        self.partitions.by_name(&named.topic, named.partition).map(|partition| partition.id)
+    }
+
+    /// The brokers that a BROKER argument means now. An error is a sentence.
+    pub fn resolve_brokers(&self, who: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
+        match who {
+            BrokerSelector::Ids(ids) => match ids.iter().find(|id| !self.brokers.contains_key(id)) {
+                Some(unknown) => Err(format!("there is no broker {unknown}")),
+                None => Ok(ids.clone()),
+            },
+            BrokerSelector::LeaderOf(partition) => {
+                let known =
+                    self.find_partition(partition).ok_or_else(|| format!("there is no partition {partition}"))?;
+                known
+                    .leader(&self.liveness)
+                    .map(|leader| vec![leader])
+                    .ok_or_else(|| format!("{partition} has no leader"))
+            }
+            BrokerSelector::Controller => {
+                self.controller.map(|broker| vec![broker]).ok_or_else(|| "there is no controller now".to_owned())
+            }
+            BrokerSelector::CoordinatorOf(group) => {
+                let led_by =
+                    partition_of(&self.image, group).and_then(|id| self.partitions.get(id)?.leader(&self.liveness));
+                led_by.map(|broker| vec![broker]).ok_or_else(|| format!("{group} has no coordinator now"))
+            }
+            BrokerSelector::Killed => {
+                let down = self.brokers.values().filter(|broker| broker.host_state.is_dead());
+                Ok(down.map(|broker| broker.id).collect())
+            }
+        }
+    }
+
+    pub(super) fn find_partition(&self, partition: &PartitionArg) -> Option<&Known> {
+        self.partitions.by_name(&partition.topic, partition.partition)
+    }
+
+    /// The commands that create the users' topics as they are, by name.
+    pub fn topic_create_commands(&self) -> Vec<TopicCommand> {
+        let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
+        let commands = own.filter_map(|name| {
+            let states = &self.image.topic_by_name(name)?.partitions;
+            // A partition has more replicas during a reassignment.
+            let replicas = states.values().map(|state| state.replicas.len()).min()?;
+            let config = self.image.configs.get(&ConfigResource::Topic(name.clone())).into_iter().flatten();
+            Some(TopicCommand::Create {
+                name: name.clone(),
+                partitions: i32::try_from(states.len()).ok(),
+                replicas: i16::try_from(replicas).ok(),
+                assignment: None,
+                config: config.map(|(key, value)| Setting { key: key.clone(), value: value.clone() }).collect(),
+            })
+        });
+        commands.collect()
+    }
+
+    /// At most `limit` topics whose name contains `containing`, by name, internal ones last.
+    pub fn topic_summaries(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
+        let found = |name: &&String| name.contains(containing);
+        let own = self.image.topic_ids.keys().filter(|name| !is_internal(name));
+        let internal = self.image.topic_ids.keys().filter(|name| is_internal(name));
+        let summary = |name: &String| {
+            let partitions = self.image.topic_by_name(name).map(|topic| &topic.partitions);
+            let replicas =
+                partitions.and_then(|partitions| partitions.values().map(|state| state.replicas.len()).max());
+            TopicSummary {
+                name: Arc::from(name.as_str()),
+                partitions: u32::try_from(partitions.map_or(0, |partitions| partitions.len())).unwrap_or(u32::MAX),
+                replicas: u32::try_from(replicas.unwrap_or(0)).unwrap_or(u32::MAX),
+                internal: is_internal(name),
+            }
+        };
+        own.chain(internal).filter(found).take(limit).map(summary).collect()
+    }
+}
+
+impl ClusterQuery for Observer {
+    fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
+        Some(self.find_partition(partition)?.leader(&self.liveness))
+    }
+
+    fn controller(&self) -> Option<Option<BrokerId>> {
+        Some(self.controller)
+    }
+
+    fn replica_list(&self, list: ReplicaList, partition: &PartitionArg) -> Option<Vec<BrokerId>> {
+        let state = &self.find_partition(partition)?.state;
+        Some(match list {
+            ReplicaList::Isr => state.isr.clone(),
+            ReplicaList::Replicas => state.replicas.clone(),
+        })
+    }
+
+    fn partition_metric(
+        &self,
+        measure: PartitionMetric,
+        partition: &PartitionArg,
+        on: Option<BrokerId>,
+    ) -> Option<i64> {
+        let known = self.find_partition(partition)?;
+        let replica = || known.report_of(on.or_else(|| known.leader(&self.liveness))?);
+        match (measure, on) {
+            (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
+            (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
+            (PartitionMetric::HighWatermark, None) => known.high_watermark,
+            (PartitionMetric::HighWatermark, Some(_)) => Some(replica()?.high_watermark),
+            (PartitionMetric::LogEndOffset, _) => Some(replica()?.log_end),
+            (PartitionMetric::LogStartOffset, _) => Some(replica()?.log_start),
+        }
+    }
+
+    fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
+        let totals = self.partitions.totals();
+        let counts = || self.ledger.as_ref().filter(|_| self.unknown_since_ms.is_none()).map(|report| report.counts);
+        Some(match count {
+            ClusterMetric::Alive => self.serving_brokers() as u64,
+            ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated()),
+            ClusterMetric::Leaderless => u64::from(totals.no_leader),
+            ClusterMetric::Faults => self.faults.len() as u64,
+            ClusterMetric::QuorumEpoch => {
+                let epochs = self.brokers.values().filter_map(|broker| Some(broker.quorum.as_ref()?.epoch));
+                u64::try_from(epochs.max()?).ok()?
+            }
+            ClusterMetric::Acked => counts()?.acked,
+            ClusterMetric::Readable => counts()?.readable,
+            ClusterMetric::Lost => counts()?.lost,
+            ClusterMetric::Duplicated => counts()?.duplicated,
+            ClusterMetric::Reordered => counts()?.reordered,
+        })
+    }
+
+    fn applications(&self, does: TopicAccess, topic: &str) -> Option<Vec<String>> {
+        self.image.topic_by_name(topic)?;
+        Some(self.pipelines(0).applications_of(does, topic))
+    }
+
+    fn group(&self, group: &str) -> Option<GroupStats> {
+        // Clients learn the end of a partition from its leader.
+        let end = |topic: &str, partition| {
+            let known = self.partitions.by_name(topic, partition)?;
+            known.leader(&self.liveness).and(known.high_watermark)
+        };
+        let stats = self.groups.stats(group, &self.group_context(), end)?;
+        let is_awaited = self.is_attached && self.group_lag(group) == GroupLag::Pending;
+        let stats = GroupStats { lag: stats.lag.filter(|_| !is_awaited), ..stats };
+        Some(stats.with_share_stats(self.share_group_stats(group)))
+    }
+}
+
+impl CompletionSource for Observer {
+    fn brokers(&self) -> Vec<CompletionValue> {
+        let value = |broker: &super::ObservedBroker| {
+            let leaders = self.partitions.broker_load(broker.id).leaders;
+            let note = match &broker.state {
+                BrokerState::Running if self.controller == Some(broker.id) => format!("controller, leads {leaders}"),
+                BrokerState::Running => format!("leads {leaders}"),
+                BrokerState::Starting => "starting".to_owned(),
+                BrokerState::Stopping => "stopping".to_owned(),
+                BrokerState::Stopped => "stopped".to_owned(),
+                BrokerState::Killed => "killed".to_owned(),
+                BrokerState::PowerLost => "without power".to_owned(),
+                BrokerState::Suspended => "suspended".to_owned(),
+                BrokerState::Fenced => "fenced".to_owned(),
+                BrokerState::Crashed { .. } => "crashed".to_owned(),
+                BrokerState::Silent { .. } => "does not answer".to_owned(),
+            };
+            CompletionValue { text: broker.id.to_string(), note, is_rejected: false }
+        };
+        self.brokers.values().filter(|broker| !broker.is_controller_only).map(value).collect()
+    }
+
+    fn topics(&self, start: &str) -> Vec<CompletionValue> {
+        let names = self.image.topic_ids.range(start.to_owned()..).map(|(name, _)| name);
+        let value = |name: &String| {
+            let partitions = self.image.topic_by_name(name).map_or(0, |topic| topic.partitions.len());
+            let note = format!("{partitions} partition{}", if partitions == 1 { "" } else { "s" });
+            CompletionValue { text: name.clone(), note, is_rejected: false }
+        };
+        names.take_while(|name| name.starts_with(start)).take(VALUES_MAX).map(value).collect()
+    }
+
+    fn partitions(&self, start: &str) -> Vec<CompletionValue> {
+        let names = self.partitions.starting_with(start).take(VALUES_MAX);
+        let value = |name: &crate::view::PartitionName| {
+            let known = self.partitions.by_name(&name.topic, name.partition);
+            let leader = known.and_then(|known| known.leader(&self.liveness));
+            let is_stalled = known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
+            let note = match leader {
+                Some(leader) if is_stalled => format!("led by {leader}, stalled"),
+                Some(leader) => format!("led by {leader}"),
+                None => "no leader".to_owned(),
+            };
+            CompletionValue { text: name.to_string(), note, is_rejected: false }
+        };
+        names.map(value).filter(|value| value.text.starts_with(start)).collect()
+    }
+
+    fn groups(&self, start: &str) -> Vec<CompletionValue> {
+        let word = |state: GroupState| match state {
+            GroupState::Empty => "empty",
+            GroupState::Stable => "stable",
+            GroupState::NoCoordinator => "without a coordinator",
+            GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
+                "rebalancing"
+            }
+        };
+        let value = |(name, state): (&Arc<str>, GroupState)| CompletionValue {
+            text: name.to_string(),
+            note: word(state).to_owned(),
+            is_rejected: false,
+        };
+        self.groups.starting_with(start).take(VALUES_MAX).map(value).collect()
+    }
+
+    fn transactional_ids(&self, start: &str) -> Vec<CompletionValue> {
+        self.coordinated.transactional_id_completions(&self.liveness, start, VALUES_MAX)
+    }
+
+    fn settings(&self, start: &str) -> Vec<CompletionValue> {
+        let defs = config_table::TOPIC_CONFIGS.iter().chain(config_table::BROKER_CONFIGS);
+        let names: BTreeSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
+        let value = |name: &str| CompletionValue { text: name.to_owned(), ..CompletionValue::default() };
+        names.into_iter().map(value).collect()
+    }
+}

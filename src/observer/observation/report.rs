@@ -1,0 +1,174 @@
+//! The state of the whole cluster for programs: fills the census, and requests what it needs from the brokers.
+//!
+//! Not here: the meaning of the fields (`cluster_api`).
+
+use super::Observer;
+use super::attached::GroupLag;
+use super::broker::ObservedBroker;
+use super::partition::ObservedPartition;
+use crate::cluster_api::{
+    BrokerCounters, BrokerReport, ClusterReport, EventPage, GroupReport, JsonEvent, MemberReport, NameFilter,
+    OffsetReport, PartitionReport, ReplicaReport, ReportScope, event_to_json, group_state_name, partition_state_name,
+};
+use crate::view::{BrokerState, GroupDetail, GroupPartition, PartitionName, TimelineEvent, wall_at};
+use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::sync::Arc;
+
+fn ids(brokers: &[BrokerId]) -> Vec<i32> {
+    brokers.iter().map(|broker| broker.0).collect()
+}
+
+impl Observer {
+    /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
+    pub fn report(&self, scope: &ReportScope) -> ClusterReport {
+        let names: Vec<&PartitionName> = match &scope.partitions {
+            NameFilter::All => self.partitions.starting_with("").collect(),
+            NameFilter::One(topic) => self.partitions.of_topic(topic).collect(),
+            NameFilter::None => Vec::new(),
+        };
+        let partitions = names.iter().filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
+        let groups = match &scope.groups {
+            NameFilter::All => self.groups.names(usize::MAX),
+            NameFilter::One(group) => vec![Arc::from(group.as_str())],
+            NameFilter::None => Vec::new(),
+        };
+        let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.group_context()));
+        ClusterReport {
+            at_ms: self.moment.at_ms,
+            controller: self.controller.map(|broker| broker.0),
+            brokers: self
+                .brokers
+                .values()
+                .filter(|broker| !broker.is_controller_only)
+                .map(|one| self.broker_report(one))
+                .collect(),
+            partitions: partitions.map(|partition| self.partition_report(partition)).collect(),
+            groups: groups.map(|group| self.group_report(&group)).collect(),
+            ledger: self.ledger.as_ref().map(|report| report.counts),
+        }
+    }
+
+    /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
+    pub fn snapshot_scope(&self, scope: &ReportScope) -> SnapshotScope {
+        let of_topic = |name: &String| {
+            let topic = self.image.topic_by_name(name)?;
+            Some(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect())
+        };
+        let read = match &scope.groups {
+            // A group that was not seen yet may have committed offsets in any partition.
+            NameFilter::One(group) => {
+                self.groups.committed_offsets(group).map(|_| self.partitions_read_by(&[Arc::from(group.as_str())]))
+            }
+            NameFilter::All => None,
+            NameFilter::None => Some(Vec::new()),
+        };
+        let requested = match &scope.partitions {
+            NameFilter::All => None,
+            NameFilter::One(topic) => of_topic(topic),
+            NameFilter::None => Some(Vec::new()),
+        };
+        SnapshotScope {
+            partitions: read
+                .zip(requested)
+                .map(|(read, requested)| [read, requested].concat())
+                .filter(|_| !self.is_small_cluster()),
+            log_range: None,
+            groups: match &scope.groups {
+                NameFilter::All => None,
+                NameFilter::One(group) => Some(vec![Arc::from(group.as_str())]),
+                NameFilter::None => Some(Vec::new()),
+            },
+        }
+    }
+
+    fn broker_report(&self, broker: &ObservedBroker) -> BrokerReport {
+        let share = self.partitions.broker_load(broker.id);
+        let is_up = matches!(broker.state, BrokerState::Running | BrokerState::Stopping);
+        let (bytes_in, records_in, bytes_out) = broker.traffic_totals;
+        let counts = BrokerCounters { bytes_in, records_in, bytes_out, ..BrokerCounters::default() };
+        BrokerReport {
+            id: broker.id.0,
+            address: None,
+            state: broker.state.name(),
+            is_up,
+            leaders: share.leaders,
+            replicas: share.replicas,
+            counts: (broker.state.is_responsive() && !self.is_attached).then_some(counts),
+        }
+    }
+
+    fn partition_report(&self, partition: &ObservedPartition) -> PartitionReport {
+        let row = partition.row(&self.liveness);
+        let replica = |broker: &BrokerId| {
+            let replica_report = partition.report_of(*broker);
+            ReplicaReport {
+                broker: broker.0,
+                log_end: replica_report.map(|replica_report| replica_report.log_end),
+                behind: replica_report.map(|_| partition.replica_lag(*broker).0),
+                bytes: replica_report.map(|replica_report| replica_report.size_bytes),
+            }
+        };
+        let known = partition.replica_reports.iter();
+        let of_leader =
+            row.leader.and_then(|leader| partition.report_of(leader)).map(|replica_report| replica_report.log_start);
+        PartitionReport {
+            topic: Arc::clone(&row.name.topic),
+            partition: row.name.partition,
+            state: partition_state_name(&row),
+            leader: row.leader.map(|leader| leader.0),
+            leader_epoch: row.leader_epoch,
+            isr: ids(&row.isr),
+            under_replicated: row.is_under_replicated,
+            // An attached cluster does not report the effective value.
+            min_isr: (!self.is_attached).then_some(row.min_isr),
+            log_start: of_leader.or_else(|| known.map(|replica_report| replica_report.log_start).min()),
+            high_watermark: row.high_watermark,
+            replicas: partition.state.replicas.iter().map(replica).collect(),
+        }
+    }
+
+    fn group_report(&self, group: &GroupDetail) -> GroupReport {
+        let mut report = group_report(group);
+        report.lag = report.lag.filter(|_| !self.is_attached || self.group_lag(&group.name) != GroupLag::Pending);
+        report
+    }
+
+    /// The events after the one with this number.
+    pub fn events_after(&self, after: u64) -> EventPage {
+        let now = (self.moment.at_ms, self.moment.wall_ms);
+        let (events, last_id, has_gap) = self.events.after(after, now.0);
+        let to_json = |event: &TimelineEvent| JsonEvent {
+            at_ms: event.at_ms,
+            json: event_to_json(event, |at_ms| wall_at(now, at_ms)),
+        };
+        EventPage { events: events.iter().map(to_json).collect(), has_gap, last_id }
+    }
+}
+
+fn group_report(group: &GroupDetail) -> GroupReport {
+    let offset = |one: &GroupPartition| {
+        Some(OffsetReport {
+            topic: Arc::clone(&one.name.topic),
+            partition: one.name.partition,
+            committed: one.committed?,
+            high_watermark: one.end,
+            lag: one.lag(),
+        })
+    };
+    let offsets: Vec<OffsetReport> = group.partitions.iter().filter_map(offset).collect();
+    let members = group.members.iter().map(|member| MemberReport {
+        id: Arc::clone(&member.id),
+        client: Arc::clone(&member.client),
+        host: Arc::clone(&member.host),
+        owns: member.owns.iter().map(ToString::to_string).collect(),
+    });
+    GroupReport {
+        name: Arc::clone(&group.name),
+        state: group_state_name(group.state),
+        coordinator: group.coordinator.0,
+        members: Some(members.collect()),
+        lag: offsets.iter().filter_map(|offset| offset.lag).reduce(|one, other| one + other),
+        offsets,
+    }
+}

@@ -1,0 +1,52 @@
+//! Tests topics: the sums of their partitions, and their order.
+
+use super::*;
+
+#[test]
+fn a_topic_adds_up_its_partitions_as_they_change() {
+    let mut world = FakeHost::new(10_000);
+    let request =
+        ViewRequest { topics: Some(TopicsRequest { row_count: 40, ..Default::default() }), ..Default::default() };
+    let topics = |world: &mut FakeHost| {
+        let before = world.observer.partitions.topics().rows_touched;
+        let view = world.observer.view(&request).topics.expect("it was asked for");
+        assert!(world.observer.partitions.topics().rows_touched - before <= 2, "one topic, and its detail");
+        let row = view.rows[0].clone();
+        assert_eq!((view.total, row.partitions, view.own.partitions, row.replicas), (1, 10_000, 10_000, 3));
+        row
+    };
+    let row = topics(&mut world);
+    assert_eq!((row.severity, row.under_replicated), (PartitionSeverity::Healthy, 0));
+    world.kill_2();
+    assert_eq!(topics(&mut world).severity, PartitionSeverity::NoLeader);
+    world.fail_over();
+    let row = topics(&mut world);
+    assert_eq!((row.severity, row.no_leader, row.under_replicated), (PartitionSeverity::MissingCopy, 0, 10_000));
+}
+
+/// The largest first, in whatever order they grow. The other orders do not depend on the size.
+#[test]
+fn topics_are_listed_by_size_as_they_grow() {
+    let mut topics = crate::observation::topics::ObservedTopics::default();
+    let (image, cluster) = (MetadataImage::default(), ClusterConfig::preset(Timing::Lab, "a cluster", 3));
+    let counted = |bytes| PartitionContribution {
+        bytes,
+        severity: PartitionSeverity::Healthy,
+        ..PartitionContribution::default()
+    };
+    let listed = |topics: &mut crate::observation::topics::ObservedTopics, sort| -> Vec<String> {
+        let request = TopicsRequest { row_count: 9, sort, ..TopicsRequest::default() };
+        topics.view(&request, &image, &cluster).rows.iter().map(|row| row.name.to_string()).collect()
+    };
+    for (name, bytes) in [("a", 10), ("b", 30), ("c", 20)] {
+        topics.update(&name.into(), &counted(bytes), true);
+    }
+    assert_eq!(listed(&mut topics, TopicSort::Size), ["b", "c", "a"]);
+    topics.update(&"a".into(), &counted(10), false);
+    topics.update(&"a".into(), &counted(40), true);
+    assert_eq!(listed(&mut topics, TopicSort::Size), ["a", "b", "c"]);
+    topics.update(&"b".into(), &counted(30), false);
+    topics.remove_if_empty(&"b".into());
+    assert_eq!(listed(&mut topics, TopicSort::Size), ["a", "c"]);
+    assert_eq!(listed(&mut topics, TopicSort::Name), ["a", "c"]);
+}

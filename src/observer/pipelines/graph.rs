@@ -1,0 +1,545 @@
+//! Combines clients, groups and topics to applications and the data between them.
+//!
+//! A client belongs to the group that it names, in whose transactions it commits offsets, or that has a member with its
+//! client id and address. A client without a group belongs to the application of its name, or to the only application
+//! of its process. For programs that share a name, a producer belongs to a group only if it also reads for it.
+//!
+//! Invariants: each counted record is on one edge. If several groups share the name of a client, the traffic is divided
+//! between them. Only what follows from a meaningless name is a guess, and marked as one.
+//!
+//! Not here: the meaning of names (`names`).
+
+use super::names::{self, ApplicationKind, ApplicationName};
+use crate::client_counters::TrafficDirection;
+use crate::observation::ClockReading;
+use crate::observation::client_traffic::{
+    CLIENT_EXPIRY_MS, ClientKey, ClientTraffic, LocalProcess, ObservedClient, TopicTraffic,
+};
+use crate::view::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines};
+use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_engine::group::offsets::lag;
+use kafkarium_engine::group::record::CommittedOffset;
+use kafkarium_engine::group::snapshot::GroupSnapshot;
+use kafkarium_protocol::ids::TopicId;
+use kafkarium_protocol::telemetry::ClientMetrics;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A bottleneck has at least this many records waiting.
+const BOTTLENECK_LAG_MIN: u64 = 100;
+/// ... and more than are written in this time, in milliseconds: a batch may be in flight, and offsets are committed only every few seconds.
+const BOTTLENECK_LAG_MS: u64 = 6_000;
+
+/// The lag of a group in a topic.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct TopicLag {
+    /// Records; `None` if it has no committed offset there.
+    pub records: Option<u64>,
+    /// Records a second by which its committed offsets move, if that is known.
+    pub commits_per_s: Option<u64>,
+}
+
+/// A group, with the data that pipelines need.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GroupInput {
+    pub name: Arc<str>,
+    /// Its members: client id and host.
+    pub members: Vec<(Arc<str>, Arc<str>)>,
+    /// The topics that its members read or subscribe to.
+    pub topics: BTreeSet<Arc<str>>,
+    /// Its lag in the topics that it has committed offsets for.
+    pub waiting: BTreeMap<Arc<str>, TopicLag>,
+}
+
+impl GroupInput {
+    /// A group as its coordinator reports it.
+    pub fn from_snapshot(snapshot: &GroupSnapshot, high_watermark: impl Fn(&str, i32) -> Option<i64>) -> GroupInput {
+        let behind = |(topic, offsets): (&Arc<str>, &BTreeMap<i32, _>)| {
+            let behind = offsets.iter().filter_map(|(partition, committed): (&i32, &CommittedOffset)| {
+                Some(lag(committed.offset, high_watermark(topic, *partition)?))
+            });
+            let records = behind.reduce(|one, other| one + other);
+            (Arc::clone(topic), TopicLag { records, commits_per_s: None })
+        };
+        let owned =
+            snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
+        let subscribed = snapshot.members.iter().flat_map(|member| member.subscribes.iter().cloned());
+        GroupInput {
+            name: Arc::clone(&snapshot.group),
+            members: snapshot.members.iter().map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host))).collect(),
+            topics: owned.chain(subscribed).collect(),
+            waiting: snapshot.offsets.iter().map(behind).collect(),
+        }
+    }
+}
+
+/// The data that the graph is made from.
+pub struct GraphInput<'a> {
+    pub moment: ClockReading,
+    /// The observed traffic of clients.
+    pub flows: &'a ClientTraffic,
+    /// The topics.
+    pub image: &'a MetadataImage,
+    pub groups: &'a [GroupInput],
+    /// The known data of a topic besides its writers and readers; `None`: none.
+    pub topic: &'a dyn Fn(&str) -> Option<PipelineTopic>,
+    /// How many samples the histories of rates have.
+    pub samples: usize,
+}
+
+/// An application while the graph is built.
+#[derive(Default)]
+struct ApplicationBuilder<'a> {
+    kind: ApplicationKind,
+    groups: BTreeSet<Arc<str>>,
+    members: usize,
+    software: BTreeSet<Arc<str>>,
+    processes: BTreeSet<LocalProcess>,
+    guessed: Option<String>,
+    reads: BTreeMap<Arc<str>, PipelineEdge>,
+    writes: BTreeMap<Arc<str>, PipelineEdge>,
+    given: Vec<(Arc<str>, &'a TopicTraffic)>,
+    written_ms: BTreeMap<Arc<str>, u64>,
+    pause_ms: u64,
+    throttle_ms: u64,
+    measured: ClientMetrics,
+    /// The rates of its reads and of its writes over the last minute.
+    histories: [Vec<u64>; 2],
+}
+
+/// The application of a client.
+struct ClientOwner {
+    name: Arc<str>,
+    kind: ApplicationKind,
+    guessed: Option<String>,
+}
+
+impl ClientOwner {
+    fn certain(name: &Arc<str>) -> ClientOwner {
+        ClientOwner { name: Arc::clone(name), kind: ApplicationKind::Clients, guessed: None }
+    }
+
+    fn from_name(named: ApplicationName) -> ClientOwner {
+        ClientOwner { name: Arc::from(named.name), kind: named.kind, guessed: None }
+    }
+}
+
+struct GraphBuilder<'a> {
+    input: &'a GraphInput<'a>,
+    /// The name of each group's application.
+    application_of_group: BTreeMap<Arc<str>, Arc<str>>,
+    /// The groups that each process reads for, if there are any.
+    of_process: BTreeMap<u32, BTreeSet<Arc<str>>>,
+    /// The application of each instance of Kafka Streams, by the prefix of its client ids.
+    instances: BTreeMap<&'a str, Arc<str>>,
+    /// Workers of Kafka Connect.
+    workers: BTreeSet<&'a str>,
+    /// The internal topics of Connect's workers and connectors.
+    connect_topics: BTreeSet<Arc<str>>,
+    drafts: BTreeMap<Arc<str>, ApplicationBuilder<'a>>,
+}
+
+/// Builds the graph.
+pub fn build_pipelines(input: &GraphInput) -> Pipelines {
+    let mut builder = GraphBuilder {
+        input,
+        application_of_group: BTreeMap::new(),
+        of_process: BTreeMap::new(),
+        instances: BTreeMap::new(),
+        workers: workers(input.flows),
+        connect_topics: BTreeSet::new(),
+        drafts: BTreeMap::new(),
+    };
+    input.groups.iter().for_each(|group| builder.add_group(group));
+    for (key, client) in input.flows.clients() {
+        let Some(process) = &key.process else { continue };
+        // Other clients can have the client id of a member.
+        let mut groups = builder.groups_of(key, client);
+        groups.retain(|group| builder.reads_for(client, group) && !builder.is_named(group));
+        builder.of_process.entry(process.pid).or_default().append(&mut groups);
+    }
+    for (key, client) in input.flows.clients() {
+        builder.add_client(key, client);
+    }
+    builder.add_memberless_lag();
+    builder.finish()
+}
+
+/// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
+fn workers(flows: &ClientTraffic) -> BTreeSet<&str> {
+    let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (worker, what) in flows.clients().filter_map(|(key, _)| names::connect_worker(&key.client_id)) {
+        internal.entry(worker).or_default().insert(what);
+    }
+    let is_complete =
+        |internal: &BTreeSet<&str>| ["configs", "offsets", "statuses"].iter().all(|what| internal.contains(what));
+    internal.into_iter().filter(|(_, internal)| is_complete(internal)).map(|(worker, _)| worker).collect()
+}
+
+impl<'a> GraphBuilder<'a> {
+    fn topic(&self, id: TopicId) -> Option<Arc<str>> {
+        let topic = self.input.image.topics.get(&id)?;
+        // Internal topics are not part of pipelines.
+        (!topic.name.starts_with("__")).then(|| Arc::from(topic.name.as_str()))
+    }
+
+    fn add_group(&mut self, group: &'a GroupInput) {
+        let of_flows = self.input.flows.clients().filter(|(_, client)| client.groups.contains(&group.name));
+        let of_flows: Vec<&str> = of_flows.map(|(key, _)| &*key.client_id).collect();
+        if group.members.is_empty() && of_flows.is_empty() {
+            return;
+        }
+        let ids = group.members.iter().map(|(client_id, _)| &**client_id).chain(of_flows);
+        let mut named = names::application_of_group(&group.name, ids.clone());
+        if group.members.is_empty() && ids.clone().all(|id| names::is_flink_subtask(id, &group.name)) {
+            named.kind = ApplicationKind::Flink;
+        }
+        let ApplicationName { name, kind } = named;
+        let name: Arc<str> = Arc::from(name);
+        let instances = ids.filter_map(names::streams_instance).map(|instance| (instance, Arc::clone(&name)));
+        self.instances.extend(instances);
+        self.application_of_group.insert(Arc::clone(&group.name), Arc::clone(&name));
+        let is_there =
+            |topic: &&Arc<str>| !topic.starts_with("__") && self.input.image.topic_ids.contains_key(&***topic);
+        let topics: Vec<Arc<str>> = group.topics.iter().filter(is_there).cloned().collect();
+        let draft = self.drafts.entry(name).or_default();
+        draft.kind = kind;
+        draft.groups.insert(Arc::clone(&group.name));
+        draft.members += group.members.len();
+        for topic in topics {
+            let waiting = group.waiting.get(&topic).copied().unwrap_or_default();
+            let edge = draft
+                .reads
+                .entry(Arc::clone(&topic))
+                .or_insert_with(|| PipelineEdge { topic, ..PipelineEdge::default() });
+            edge.waits = waiting.records.or(edge.waits);
+            edge.commits_per_s = waiting.commits_per_s.or(edge.commits_per_s);
+        }
+    }
+
+    /// Adds the lag of groups without members, whose clients only commit offsets, as Flink's readers do.
+    fn add_memberless_lag(&mut self) {
+        for group in self.input.groups.iter().filter(|group| group.members.is_empty()) {
+            let draft = self.application_of_group.get(&group.name).and_then(|name| self.drafts.get_mut(name));
+            for edge in draft.into_iter().flat_map(|draft| draft.reads.values_mut()) {
+                let waiting = group.waiting.get(&edge.topic).copied().unwrap_or_default();
+                edge.waits = edge.waits.or(waiting.records);
+                edge.commits_per_s = edge.commits_per_s.or(waiting.commits_per_s);
+            }
+        }
+    }
+
+    /// Whether the producers of a group's application have known names: then others in its process are not part of it.
+    fn is_named(&self, group: &Arc<str>) -> bool {
+        let draft = self.application_of_group.get(group).and_then(|name| self.drafts.get(name));
+        draft.is_some_and(|draft| draft.kind == ApplicationKind::Streams)
+    }
+
+    /// Whether a client names a group in its requests, or reads one of the group's topics.
+    fn reads_for(&self, client: &ObservedClient, name: &Arc<str>) -> bool {
+        let group = self.input.groups.iter().find(|group| group.name == *name);
+        let reads = client
+            .streams
+            .keys()
+            .filter(|(_, direction)| *direction == TrafficDirection::Reads)
+            .filter_map(|(id, _)| self.topic(*id));
+        client.groups.contains(name)
+            || reads.into_iter().any(|topic| group.is_some_and(|group| group.topics.contains(&topic)))
+    }
+
+    /// The groups that a client names, or may belong to by its client id and address.
+    fn groups_of(&self, key: &ClientKey, client: &ObservedClient) -> BTreeSet<Arc<str>> {
+        let known = client.groups.iter().filter(|group| self.application_of_group.contains_key(*group));
+        let known: BTreeSet<Arc<str>> = known.cloned().collect();
+        let is_member = |group: &&GroupInput| {
+            group.members.iter().any(|(client_id, host)| *client_id == key.client_id && *host == key.host)
+        };
+        // On connections to other brokers than the coordinator it does not name its group.
+        let by_name = self.input.groups.iter().filter(is_member).map(|group| Arc::clone(&group.name));
+        if key.transactional_id.is_empty() { known.into_iter().chain(by_name).collect() } else { known }
+    }
+
+    fn add_client(&mut self, key: &'a ClientKey, client: &'a ObservedClient) {
+        let groups = self.groups_of(key, client);
+        for ((id, direction), stream) in &client.streams {
+            let Some(topic) = self.topic(*id) else { continue };
+            if self.worker_of(key).is_some() {
+                self.connect_topics.insert(Arc::clone(&topic));
+            }
+            let is_lately =
+                stream.last_transfer_ms().is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
+            match direction {
+                TrafficDirection::Writes if is_lately => {
+                    let owner = self.writer_owner(key, client, &groups);
+                    let samples = self.input.samples;
+                    self.builder_for(owner, key, client).write(&topic, stream, samples);
+                }
+                TrafficDirection::Writes => {}
+                TrafficDirection::Reads => self.add_reads(key, client, &groups, &topic, stream),
+            }
+        }
+    }
+
+    /// Adds the reads of a client to the edges of its groups, or to an edge of its own.
+    fn add_reads(
+        &mut self,
+        key: &'a ClientKey,
+        client: &'a ObservedClient,
+        groups: &BTreeSet<Arc<str>>,
+        topic: &Arc<str>,
+        stream: &'a TopicTraffic,
+    ) {
+        let reads = |name: &&Arc<str>| {
+            let group = self.input.groups.iter().find(|group| group.name == **name);
+            group.is_some_and(|group| group.topics.contains(topic) || group.waiting.contains_key(topic))
+        };
+        let mut readers: Vec<Arc<str>> = groups.iter().filter(reads).cloned().collect();
+        if readers.is_empty() && groups.len() == 1 {
+            readers.extend(groups.iter().cloned());
+        }
+        let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
+        for group in &readers {
+            let owner = ClientOwner::certain(&self.application_of_group[group]);
+            self.builder_for(owner, key, client).read(topic, stream, share, samples);
+        }
+        if readers.is_empty() && !names::is_observer(&key.client_id) {
+            let owner = self.owner_by_name(key, client);
+            self.builder_for(owner, key, client).read(topic, stream, 1, samples);
+        }
+    }
+
+    /// The worker of Kafka Connect that a client belongs to.
+    fn worker_of(&self, key: &'a ClientKey) -> Option<&'a str> {
+        let (worker, _) = names::connect_worker(&key.client_id)?;
+        self.workers.contains(worker).then_some(worker)
+    }
+
+    /// The application of a client by a client id that its framework generated.
+    fn owner_by_framework(&self, key: &'a ClientKey) -> Option<ClientOwner> {
+        if let Some(instance) = names::streams_instance(&key.client_id) {
+            let name = self.instances.get(instance).cloned();
+            if let Some(name) = name {
+                return Some(ClientOwner { kind: ApplicationKind::Streams, ..ClientOwner::certain(&name) });
+            }
+        }
+        if let Some(worker) = self.worker_of(key) {
+            return Some(ClientOwner { kind: ApplicationKind::Connect, ..ClientOwner::certain(&Arc::from(worker)) });
+        }
+        names::application_of_client(&key.client_id).map(ClientOwner::from_name)
+    }
+
+    /// The application of a client that writes.
+    fn writer_owner(&self, key: &'a ClientKey, client: &ObservedClient, groups: &BTreeSet<Arc<str>>) -> ClientOwner {
+        let named = self
+            .owner_by_framework(key)
+            .or_else(|| names::application_of_transactional_id(&key.transactional_id).map(ClientOwner::from_name));
+        if let Some(owner) = named {
+            return owner;
+        }
+        let only = |groups: &BTreeSet<Arc<str>>| match groups.len() {
+            1 => groups.first().and_then(|group| self.application_of_group.get(group)).cloned(),
+            _ => None,
+        };
+        // A transactional producer that commits offsets of a group belongs to it. A shared client id alone may belong to another program.
+        let read_for = groups.iter().filter(|group| self.reads_for(client, group)).cloned().collect();
+        if let Some(name) =
+            only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared(&key.client_id))
+        {
+            return ClientOwner::certain(&name);
+        }
+        let beside =
+            key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
+        match beside {
+            Some((process, name)) => ClientOwner {
+                guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
+                ..ClientOwner::certain(&name)
+            },
+            None => self.owner_by_name(key, client),
+        }
+    }
+
+    /// The application of a client that only its name identifies.
+    fn owner_by_name(&self, key: &'a ClientKey, client: &ObservedClient) -> ClientOwner {
+        if let Some(owner) = self.owner_by_framework(key) {
+            return owner;
+        }
+        let default = names::default_name(&key.client_id);
+        // A Java producer without a client id gets one from its transactional id.
+        let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
+        if is_unnamed && !key.transactional_id.is_empty() {
+            return ClientOwner::certain(&Arc::from(names::strip_counters(&key.transactional_id)));
+        }
+        let Some(default) = default else { return ClientOwner::certain(&key.client_id) };
+        let name = match &key.process {
+            Some(process) => Arc::clone(&process.name),
+            None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
+            None if default.is_empty() => Arc::from("unnamed"),
+            None => Arc::from(default),
+        };
+        ClientOwner { guessed: Some("its clients have no name of their own".to_owned()), ..ClientOwner::certain(&name) }
+    }
+
+    fn builder_for(
+        &mut self,
+        owner: ClientOwner,
+        key: &ClientKey,
+        client: &ObservedClient,
+    ) -> &mut ApplicationBuilder<'a> {
+        let measured = self.input.flows.client_metrics(&key.client_id, &key.host);
+        let draft = self.drafts.entry(owner.name).or_default();
+        if owner.kind != ApplicationKind::Clients {
+            draft.kind = owner.kind;
+        }
+        draft.guessed = draft.guessed.take().or(owner.guessed);
+        if !client.software.is_empty() && !draft.software.contains(&client.software) {
+            draft.software.insert(Arc::clone(&client.software));
+        }
+        if let Some(process) = key.process.as_ref().filter(|process| !draft.processes.contains(*process)) {
+            draft.processes.insert(process.clone());
+        }
+        draft.pause_ms = draft.pause_ms.max(client.pause_ms());
+        draft.throttle_ms = draft.throttle_ms.max(client.throttle_ms());
+        draft.measured = draft.measured.worst_of(measured);
+        draft
+    }
+
+    fn finish(self) -> Pipelines {
+        let input = self.input;
+        let internal = self.connect_topics;
+        let drafts = self.drafts.into_iter().filter(|(_, draft)| !draft.reads.is_empty() || !draft.writes.is_empty());
+        let mut applications: Vec<Application> = drafts.map(|(name, draft)| draft.finish(name, input)).collect();
+        let mut topics: BTreeMap<Arc<str>, PipelineTopic> = BTreeMap::new();
+        let mut users: BTreeMap<Arc<str>, (BTreeSet<usize>, BTreeSet<usize>)> = BTreeMap::new();
+        for (number, one) in applications.iter().enumerate() {
+            for edge in one.reads.iter().chain(&one.writes) {
+                let name = Arc::clone(&edge.topic);
+                topics.entry(Arc::clone(&name)).or_insert_with(|| {
+                    let partitions = input.image.topic_by_name(&name).map_or(0, |topic| topic.partitions.len());
+                    let known = (input.topic)(&name).unwrap_or_default();
+                    PipelineTopic { name, partitions, ..known }
+                });
+            }
+            for edge in &one.writes {
+                if let Some(topic) = topics.get_mut(&edge.topic).filter(|topic| topic.history.is_empty()) {
+                    topic.records_per_s += edge.records_per_s.unwrap_or(0);
+                }
+                users.entry(Arc::clone(&edge.topic)).or_default().0.insert(number);
+            }
+            for edge in &one.reads {
+                users.entry(Arc::clone(&edge.topic)).or_default().1.insert(number);
+            }
+        }
+        let is_own = |one: &Application, topic: &Arc<str>| {
+            let Some((writers, readers)) = users.get(topic) else { return false };
+            // Changelog topics are read only to restore state.
+            let is_state = one.kind == ApplicationKind::Streams && names::is_streams_internal_topic(topic, &one.name);
+            let is_alone = writers.len() == 1 && (writers == readers || is_state && readers.is_empty());
+            is_alone || internal.contains(topic)
+        };
+        for one in &mut applications {
+            let of_one = one.reads.iter().chain(&one.writes);
+            let own: BTreeSet<Arc<str>> =
+                of_one.map(|edge| &edge.topic).filter(|topic| is_own(one, topic)).cloned().collect();
+            one.reads.iter_mut().chain(&mut one.writes).for_each(|edge| edge.own = own.contains(&edge.topic));
+        }
+        let topics: Vec<PipelineTopic> = topics.into_values().collect();
+        Pipelines { bottleneck: find_bottleneck(&applications, &topics), applications, topics }
+    }
+}
+
+impl<'a> ApplicationBuilder<'a> {
+    fn read(&mut self, topic: &Arc<str>, stream: &'a TopicTraffic, share: u64, samples: usize) {
+        add_to_edge(&mut self.reads, topic, stream, share);
+        add_history(&mut self.histories[0], stream, share, samples);
+        self.given.push((Arc::clone(topic), stream));
+    }
+
+    fn write(&mut self, topic: &Arc<str>, stream: &'a TopicTraffic, samples: usize) {
+        add_to_edge(&mut self.writes, topic, stream, 1);
+        add_history(&mut self.histories[1], stream, 1, samples);
+        let written_ms = self.written_ms.entry(Arc::clone(topic)).or_default();
+        *written_ms = (*written_ms).max(stream.last_transfer_ms().unwrap_or(0));
+    }
+
+    fn finish(self, name: Arc<str>, input: &GraphInput) -> Application {
+        let ApplicationBuilder { given, written_ms, .. } = self;
+        let is_counted = input.flows.counted_since_ms().is_some();
+        let read = |edge: PipelineEdge| {
+            let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
+            let of_topic = given.iter().filter(|(topic, _)| *topic == edge.topic);
+            let last = of_topic.filter_map(|(_, stream)| stream.transfer_before(u64::MAX)).max();
+            PipelineEdge {
+                records_per_s: rate,
+                age_ms: last.and_then(|mark| age_ms(input.moment, mark.0, mark.1)),
+                ..edge
+            }
+        };
+        let written = |edge: PipelineEdge| {
+            // The last written record was made from the last record that was read before it.
+            let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
+            let last = given.iter().filter_map(|(_, stream)| stream.transfer_before(at_ms)).max();
+            PipelineEdge { age_ms: last.and_then(|(_, stamped_ms)| age_ms(input.moment, at_ms, stamped_ms)), ..edge }
+        };
+        let [reads, writes] = self.histories;
+        Application {
+            name,
+            history: if reads.is_empty() { writes } else { reads },
+            kind: self.kind,
+            groups: self.groups.into_iter().collect(),
+            members: self.members,
+            software: self.software.into_iter().collect(),
+            processes: self.processes.into_iter().collect(),
+            guessed: self.guessed,
+            reads: self.reads.into_values().map(read).collect(),
+            writes: self.writes.into_values().map(written).collect(),
+            pause_ms: self.pause_ms,
+            throttle_ms: self.throttle_ms,
+            measured: self.measured,
+        }
+    }
+}
+
+/// Adds a client's share of a stream to an edge.
+fn add_to_edge(edges: &mut BTreeMap<Arc<str>, PipelineEdge>, topic: &Arc<str>, stream: &TopicTraffic, share: u64) {
+    let new = || PipelineEdge { topic: Arc::clone(topic), ..PipelineEdge::default() };
+    let edge = edges.entry(Arc::clone(topic)).or_insert_with(new);
+    *edge.records_per_s.get_or_insert(0) += stream.records_per_s() / share;
+    *edge.bytes_per_s.get_or_insert(0) += stream.bytes_per_s() / share;
+}
+
+fn add_history(history: &mut Vec<u64>, stream: &TopicTraffic, share: u64, samples: usize) {
+    if samples == 0 {
+        return;
+    }
+    history.resize(samples, 0);
+    for (sum, rate) in history.iter_mut().zip(stream.history(samples)) {
+        *sum += rate / share;
+    }
+}
+
+/// The age of a record at a moment, by its timestamp; `None` if the timestamp is not plausible.
+fn age_ms(now: ClockReading, at_ms: u64, stamped_ms: i64) -> Option<u64> {
+    let wall_ms = now.wall_ms - i64::try_from(now.at_ms.saturating_sub(at_ms)).ok()?;
+    u64::try_from(wall_ms - stamped_ms).ok().filter(|_| stamped_ms > 0)
+}
+
+/// The application with the longest delay that reads fewer records than are written.
+fn find_bottleneck(applications: &[Application], topics: &[PipelineTopic]) -> Option<Bottleneck> {
+    let candidates = applications.iter().flat_map(|one| one.reads.iter().map(move |edge| (one, edge)));
+    let found = candidates.filter_map(|(one, edge)| {
+        let offered_per_s = topics.iter().find(|topic| topic.name == edge.topic)?.records_per_s;
+        // Clients fetch ahead, so the committed offsets show better what is processed.
+        let (waits, takes_per_s) = (edge.waits?, edge.commits_per_s.or(edge.records_per_s)?);
+        let behind_ms = (waits * 1_000).checked_div(offered_per_s)?;
+        let is_slow = takes_per_s * 10 < offered_per_s * 9;
+        let candidate = Bottleneck {
+            application: Arc::clone(&one.name),
+            topic: Arc::clone(&edge.topic),
+            waits,
+            takes_per_s,
+            offered_per_s,
+        };
+        (is_slow && waits >= BOTTLENECK_LAG_MIN && behind_ms >= BOTTLENECK_LAG_MS).then_some((behind_ms, candidate))
+    });
+    found.max_by_key(|(behind_ms, _)| *behind_ms).map(|(_, candidate)| candidate)
+}

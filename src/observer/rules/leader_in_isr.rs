@@ -1,0 +1,31 @@
+//! LeaderInIsr: the leader of a partition is in its ISR (`LeaderInIsr` of the Kafka replication model), and neither its
+//! leader epoch nor its partition epoch ever decreases.
+
+use super::Violation;
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_protocol::ids::PartitionId;
+
+pub const RULE: &str = "LeaderInIsr";
+
+/// Checks the new state of a partition against the previous one.
+///
+/// # Errors
+/// The first violation.
+pub fn check(
+    topic: &str,
+    id: PartitionId,
+    before: Option<&PartitionState>,
+    state: &PartitionState,
+) -> Result<(), Violation> {
+    let wrong = |what: String| Err(Violation { rule: RULE, what: format!("{topic}-{}: {what}", id.partition) });
+    if let Some(leader) = state.leader.filter(|leader| !state.isr.contains(leader)) {
+        return wrong(format!("broker {leader} leads and is not in the ISR {:?}", state.isr));
+    }
+    let now = (state.leader_epoch, state.partition_epoch);
+    match before.map(|old| (old.leader_epoch, old.partition_epoch)) {
+        Some(old) if now.0 < old.0 || now.1 < old.1 => {
+            wrong(format!("leader epoch and partition epoch from {old:?} back to {now:?}"))
+        }
+        _ => Ok(()),
+    }
+}

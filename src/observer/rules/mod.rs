@@ -1,0 +1,124 @@
+//! Rules for what a cluster reports. The same code checks each step of a simulated run, and the facts, decisions and snapshots of a live cluster in
+//! the console.
+//!
+//! Invariants: only observed data can break a rule, never missing data. Memory is bounded by the number of partitions, not by time. Nothing is done
+//! per record or request.
+//!
+//! Not here: rules that need more than brokers report (disks, messages, guarantees to clients), which only the simulator can check (`sim/check`), and
+//! the fate of records (`ledger`).
+
+pub mod election_safety;
+pub mod high_watermark_monotonic;
+pub mod leader_in_isr;
+pub mod valid_isr_and_elr;
+
+use election_safety::EpochLeaders;
+use high_watermark_monotonic::HighWatermarks;
+use kafkarium_engine::config::ClusterConfig;
+use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
+use kafkarium_engine::io::{StaticStr, deserialize_static_str};
+use kafkarium_engine::observe::{BrokerSnapshot, Event};
+use kafkarium_protocol::ids::PartitionId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The rules that [`RuleChecker`] checks.
+pub const NAMES: [&str; 4] =
+    [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
+
+/// How many epochs of a partition are kept: a leader that was cut off may report late that it led.
+const EPOCHS_RETAINED: i32 = 64;
+
+/// A rule was broken.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Violation {
+    pub rule: &'static str,
+    pub what: String,
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.rule, self.what)
+    }
+}
+
+impl std::error::Error for Violation {}
+
+/// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show it.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RulesVerdict {
+    /// The first violation that was seen.
+    pub broken: Option<BrokenRule>,
+    /// Since when events are missing, so that violations may have gone unseen.
+    pub unknown_since_ms: Option<u64>,
+}
+
+/// A rule that is broken, by a bug of the brokers or by more damage than Kafka survives.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BrokenRule {
+    /// Its name in the literature.
+    #[serde(deserialize_with = "deserialize_static_str")]
+    pub rule: StaticStr,
+    /// The violation.
+    pub what: String,
+    /// When it was seen.
+    pub at_ms: u64,
+}
+
+/// All of these rules, with their state, for a cluster that is seen from outside.
+#[derive(Debug, Clone, Default)]
+pub struct RuleChecker {
+    leaders: EpochLeaders,
+    high_watermarks: HighWatermarks,
+}
+
+impl RuleChecker {
+    /// Checks an event of a broker.
+    ///
+    /// # Errors
+    /// The rule that is broken.
+    pub fn check_event(&mut self, event: &Event) -> Result<(), Violation> {
+        self.leaders.check_event(event.id.broker, &event.kind)?;
+        high_watermark_monotonic::check_epoch_start(event.id.broker, &event.kind)
+    }
+
+    /// Checks the snapshot of a broker.
+    ///
+    /// # Errors
+    /// The first rule that is broken.
+    pub fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), Violation> {
+        let mut replicas = snapshot.replicas.iter();
+        replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
+    }
+}
+
+/// Checks a decision of the controller: the metadata before and after it, and the difference.
+///
+/// # Errors
+/// The first rule that is broken.
+pub fn check_metadata_change(
+    cluster: &ClusterConfig,
+    before: &MetadataImage,
+    image: &MetadataImage,
+    delta: &MetadataDelta,
+) -> Result<(), Violation> {
+    let check = |id: PartitionId| {
+        let Some(topic) = image.topics.get(&id.topic) else { return Ok(()) };
+        let Some(state) = topic.partitions.get(&id.partition) else { return Ok(()) };
+        leader_in_isr::check(&topic.name, id, before.partition(id), state)?;
+        valid_isr_and_elr::check(image, cluster, &topic.name, id, state)
+    };
+    if delta.brokers.is_empty() {
+        return delta.partitions.iter().copied().try_for_each(check);
+    }
+    // A change of a broker, such as fencing, can affect every partition.
+    image.partitions().try_for_each(|(id, _, _)| check(id))
+}
+
+/// Keeps only the newest epochs of a partition, after one was added.
+fn forget_old_epochs<V>(map: &mut BTreeMap<(PartitionId, i32), V>, (id, epoch): (PartitionId, i32)) {
+    while let Some((&oldest, _)) = map.range((id, i32::MIN)..(id, epoch.saturating_sub(EPOCHS_RETAINED))).next() {
+        map.remove(&oldest);
+    }
+}

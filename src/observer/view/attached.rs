@@ -1,0 +1,89 @@
+//! An attached cluster: whether it may be changed, the age of the data, and what is missing.
+//!
+//! Invariant: missing data has a reason and the right that would provide it; all other data is shown.
+//!
+//! Not here: the data itself, which is the same as for a hosted cluster.
+
+use kafkarium_protocol::ids::BrokerId;
+
+/// The state of the connection to an attached cluster: whether it may be changed, the age of its data, and what is
+/// missing.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct AttachedStatus {
+    /// Whether commands may change the cluster.
+    pub may_change: bool,
+    /// Whether its entry in `clusters.toml` forbids changes.
+    pub is_locked: bool,
+    /// Whether its certificates are not checked: another server could pose as the cluster.
+    pub is_insecure: bool,
+    /// Whether it is reached with TLS or a login: Kafka's own tools need a file for that.
+    pub needs_config: bool,
+    /// The age of the newest response of any broker, in milliseconds. `None`: none has arrived yet.
+    pub last_response_age_ms: Option<u64>,
+    /// The error of each address while no broker answers; empty otherwise.
+    pub connection_errors: Vec<(String, String)>,
+    /// What is missing.
+    pub missing: Vec<MissingData>,
+    /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
+    pub silent_from_start: Vec<BrokerId>,
+    /// A request for data in view has no response yet.
+    pub is_loading: bool,
+}
+
+impl AttachedStatus {
+    /// Whether a broker answers, but refuses our login.
+    pub fn is_login_refused(&self) -> bool {
+        self.connection_errors.iter().any(|(_, reason)| reason.contains("login refused"))
+    }
+}
+
+/// Data that is missing.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MissingData {
+    pub kind: DataKind,
+    /// The reason, as Kafka's error if there is one: `CLUSTER_AUTHORIZATION_FAILED`.
+    pub reason: String,
+    /// The right that would provide it: `Describe on the cluster shows it`. Empty: the user can do nothing.
+    pub remedy: String,
+}
+
+/// Kinds of data that a cluster may refuse.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DataKind {
+    /// The topics themselves.
+    Topics,
+    /// High watermarks and log ends.
+    Offsets,
+    /// The log end offset of each follower.
+    FollowerOffsets,
+    /// Sizes of logs, and the brokers' disks.
+    Sizes,
+    /// The controller and the metadata quorum.
+    Quorum,
+    /// Consumer groups.
+    Groups,
+    Transactions,
+    /// Producers of a partition.
+    Producers,
+    /// Settings of topics and brokers.
+    Settings,
+    /// Reassignments that are in progress.
+    Reassignments,
+}
+
+impl DataKind {
+    pub fn label(self) -> &'static str {
+        match self {
+            DataKind::Topics => "topics",
+            DataKind::Offsets => "offsets",
+            DataKind::FollowerOffsets => "the followers' log ends",
+            DataKind::Sizes => "sizes of logs and disks",
+            DataKind::Quorum => "the metadata quorum",
+            DataKind::Groups => "groups",
+            DataKind::Transactions => "transactions",
+            DataKind::Producers => "producers",
+            DataKind::Settings => "settings",
+            DataKind::Reassignments => "moves of partitions",
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! A lesson in the console: the text so far, and whether it waits for the reader.
+//!
+//! Not here: the parts of a lesson (`kafkarium_lessons`), and the player.
+
+use crate::lesson_model::{Lesson, LessonFocus, ShownPart};
+use std::sync::Arc;
+
+/// A lesson at one moment.
+#[derive(Debug, Clone, PartialEq)]
+pub struct LessonView {
+    pub lesson: Arc<Lesson>,
+    /// The index of the current scene in the demo.
+    pub scene: usize,
+    /// The pages shown so far, in order. If the last one is a question, it is not answered yet.
+    pub pages: Arc<[LessonPage]>,
+    /// What it waits for, or whether it runs.
+    pub state: LessonState,
+    /// How many beats were shown, and how many there are.
+    pub beats: (usize, usize),
+    /// How many questions were answered at the first try, and how many were asked and answered.
+    pub score: (u32, u32),
+    /// The part of the console to look at.
+    pub focus: LessonFocus,
+    /// Whether the reader can go back.
+    pub can_go_back: bool,
+    /// Whether the reader views another time, or tries something out: the lesson continues later where it was left.
+    pub is_away: bool,
+    /// Whether the reader may change the lesson's cluster at a stop.
+    pub allows_experiments: bool,
+    /// The moment of cluster time at which it waits for its reader; `None` while time passes.
+    pub stopped_at_ms: Option<u64>,
+}
+
+impl LessonView {
+    /// Whether it waits for its reader, and the reader has not left it for another time.
+    pub fn is_waiting(&self) -> bool {
+        !self.is_away && matches!(self.state, LessonState::Waiting | LessonState::Asking)
+    }
+}
+
+/// A beat that was shown.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LessonPage {
+    /// The beat.
+    pub part: ShownPart,
+    /// Of a question: the reader's choice; `None` before it is answered, and if it was skipped.
+    pub chosen: Option<usize>,
+    /// Of a question: whether the right answer was shown.
+    pub is_revealed: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LessonState {
+    /// It waits for the reader to continue.
+    Waiting,
+    /// It waits for an answer.
+    Asking,
+    /// The cluster runs until this line is true.
+    Running(String),
+    Finished,
+    /// The cluster differs from what the lesson expects: expected and actual state, in a few lines.
+    Broken(String),
+}
+
+/// An action of the reader.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LessonAction {
+    /// Open the lesson of this name.
+    Open(Arc<str>),
+    /// Continue with the next step, or answer the question.
+    Next,
+    /// Go back to the previous stop.
+    Back,
+    /// Repeat the last step.
+    Replay,
+    /// Restart the lesson.
+    Restart,
+    /// Change the lesson's cluster at a stop, or end that.
+    TryOut,
+    /// Leave the lesson.
+    Leave,
+    /// Choose an answer, by its index.
+    Choose(usize),
+}

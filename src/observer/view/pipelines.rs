@@ -1,0 +1,163 @@
+//! Applications, topics and the data between them, for the console and for programs.
+//!
+//! Invariants: everything follows from the behaviour of the clients. A guess has its reason (`guessed`). The fields are
+//! an interface for programs: they keep their names and meanings, and new ones can be added.
+//!
+//! Not here: how applications are found (`pipelines`), and the display.
+
+use super::PartitionSeverity;
+use crate::observation::client_traffic::LocalProcess;
+use crate::pipelines::ApplicationKind;
+use kafkarium_command::predicate::TopicAccess;
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::telemetry::ClientMetrics;
+use serde::Serialize;
+use std::fmt;
+use std::sync::Arc;
+
+/// What clients read and write, over the last minute.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+pub struct Pipelines {
+    /// The applications that write or read, by name.
+    pub applications: Vec<Application>,
+    /// The topics that are written or read, by name.
+    pub topics: Vec<PipelineTopic>,
+    /// The application with the longest delay, if records wait for any.
+    pub bottleneck: Option<Bottleneck>,
+}
+
+/// An application: clients that belong together.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+pub struct Application {
+    /// The name of its group, of its framework or of its client.
+    pub name: Arc<str>,
+    /// The framework that runs it.
+    pub kind: ApplicationKind,
+    /// Its consumer groups.
+    pub groups: Vec<Arc<str>>,
+    /// Members of those groups.
+    pub members: usize,
+    /// The software of its clients: `librdkafka 2.8.0`.
+    pub software: Vec<Arc<str>>,
+    /// Its processes on the brokers' machine.
+    pub processes: Vec<LocalProcess>,
+    /// Why its clients are taken for one application, if they do not report it themselves.
+    pub guessed: Option<String>,
+    /// What it reads, by topic.
+    pub reads: Vec<PipelineEdge>,
+    /// What it writes, by topic.
+    pub writes: Vec<PipelineEdge>,
+    /// Records a second over the last minute, the newest last: what it reads, or writes if it reads nothing.
+    #[serde(skip)]
+    pub history: Vec<u64>,
+    /// The longest recent time that one of its consumers took before it requested more records, in milliseconds.
+    pub pause_ms: u64,
+    /// The longest recent time that brokers throttled it because it has used up a quota, in milliseconds.
+    pub throttle_ms: u64,
+    /// The metrics that its clients report, the worst of each.
+    #[serde(skip_serializing_if = "ClientMetrics::is_empty")]
+    pub measured: ClientMetrics,
+}
+
+/// The traffic between an application and a topic.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+pub struct PipelineEdge {
+    pub topic: Arc<str>,
+    /// Records a second; `None` if they are not counted.
+    pub records_per_s: Option<u64>,
+    /// Records a second that the group commits, averaged over a quarter of a minute.
+    pub commits_per_s: Option<u64>,
+    /// Bytes a second, as they are on the wire.
+    pub bytes_per_s: Option<u64>,
+    /// The lag of the group's committed offsets, in records.
+    pub waits: Option<u64>,
+    /// The age of the records when they pass, in milliseconds. For reads: since they were written. For writes of an application that also reads: since the
+    /// records that they were made from were written.
+    pub age_ms: Option<u64>,
+    /// No other application writes or reads the topic: it is the application's own state.
+    pub own: bool,
+}
+
+/// A topic between applications.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+pub struct PipelineTopic {
+    pub name: Arc<str>,
+    pub partitions: usize,
+    /// Records a second that all producers write to it.
+    pub records_per_s: u64,
+    /// The severity of its worst partition.
+    #[serde(skip)]
+    pub severity: PartitionSeverity,
+    /// The same over the last minute, the newest last; empty if only its producers report it.
+    #[serde(skip)]
+    pub history: Vec<u64>,
+}
+
+/// An application that reads fewer records than are written.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Bottleneck {
+    pub application: Arc<str>,
+    /// The topic that it lags behind in.
+    pub topic: Arc<str>,
+    pub waits: u64,
+    /// Records a second that it reads.
+    pub takes_per_s: u64,
+    /// Records a second that are written.
+    pub offered_per_s: u64,
+}
+
+impl Bottleneck {
+    /// How long a record that is written now waits, in milliseconds; `None` while the application reads nothing.
+    pub fn delay_ms(&self) -> Option<u64> {
+        (self.waits * 1_000).checked_div(self.takes_per_s)
+    }
+}
+
+impl fmt::Display for Bottleneck {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Bottleneck { application, topic, waits, takes_per_s, offered_per_s } = self;
+        write!(
+            f,
+            "{application} is the bottleneck: it takes {takes_per_s} records/s of {offered_per_s} from {topic}, and {waits} wait."
+        )
+    }
+}
+
+impl Application {
+    /// The topics that it reads, or those that it writes.
+    pub fn edges(&self, access: TopicAccess) -> &[PipelineEdge] {
+        match access {
+            TopicAccess::Read => &self.reads,
+            TopicAccess::Write => &self.writes,
+        }
+    }
+}
+
+/// The metrics that a client reports, each as a name and a value.
+pub fn format_client_metrics(measured: &ClientMetrics) -> Vec<(&'static str, String)> {
+    let time = |us: u64| match us {
+        ..10_000 => format!("{}.{} ms", us / 1_000, us / 100 % 10),
+        _ => format_duration(us / 1_000),
+    };
+    let metrics = [
+        ("sends take", measured.request_latency_us.map(time)),
+        ("queued for", measured.queue_time_us.map(time)),
+        ("sent again", measured.retries.map(|records| records.to_string())),
+        ("poll every", measured.between_polls_us.map(time)),
+        ("idle", measured.idle_ratio.map(|ratio| format!("{} %", ratio / 10_000))),
+        ("commits in", measured.commit_latency_us.map(time)),
+    ];
+    metrics.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+}
+
+impl Pipelines {
+    pub fn application(&self, name: &str) -> Option<&Application> {
+        self.applications.iter().find(|one| *one.name == *name)
+    }
+
+    /// The applications that write or read a topic, by name.
+    pub fn applications_of(&self, access: TopicAccess, topic: &str) -> Vec<String> {
+        let is_so = |one: &&Application| one.edges(access).iter().any(|edge| *edge.topic == *topic);
+        self.applications.iter().filter(is_so).map(|one| one.name.to_string()).collect()
+    }
+}

@@ -1,0 +1,236 @@
+//! Decodes an Avro record to JSON.
+//!
+//! The value of a union is written without its type, unlike in Avro's own JSON: `{"city":"Bern"}`. Only if types of the
+//! union look alike, such as two records, the value names its type: `{"shop.Card":{…}}`.
+//!
+//! Invariant: the length of the text and the depth of the stack are bounded for any input.
+
+use super::super::SchemaError;
+use super::super::json::quote;
+use super::logical_type::{LogicalType, format_decimal};
+use super::{AvroSchema, AvroType, NamedKind};
+use kafkarium_command::values::pluralize;
+use std::fmt::Write;
+
+/// The most levels of nested values: JSON parsers accept no more.
+const DEPTH_MAX: usize = 100;
+/// The longest text, in bytes: a fixed part, and a part for each byte of the record. An array of a billion nulls takes no bytes.
+const TEXT_MAX: (usize, usize) = (1 << 20, 256);
+
+impl AvroSchema {
+    /// The record's value in JSON.
+    ///
+    /// # Errors
+    /// What does not fit, and why.
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
+        let text_max = TEXT_MAX.0 + TEXT_MAX.1 * bytes.len();
+        let mut reader =
+            Decoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
+        reader.decode_value(&self.root)?;
+        match reader.rest.len() {
+            0 => Ok(reader.text),
+            left => Err(SchemaError::new(format!("{left} bytes are left after its end"))),
+        }
+    }
+}
+
+struct Decoder<'a> {
+    avro: &'a AvroSchema,
+    rest: &'a [u8],
+    text: String,
+    text_max: usize,
+    depth: usize,
+}
+
+type DecodeResult = Result<(), SchemaError>;
+
+/// Bytes as text, one character each, as in Avro's own JSON.
+fn quote_bytes(bytes: &[u8], text: &mut String) {
+    quote(&bytes.iter().map(|byte| char::from(*byte)).collect::<String>(), text);
+}
+
+impl<'a> Decoder<'a> {
+    fn read_exact(&mut self, length: usize) -> Result<&'a [u8], SchemaError> {
+        let Some((taken, rest)) = self.rest.split_at_checked(length) else {
+            return Err(SchemaError::new(format!(
+                "it needs {}, and {} are left",
+                pluralize(length, "byte"),
+                self.rest.len()
+            )));
+        };
+        self.rest = rest;
+        Ok(taken)
+    }
+
+    /// An int or a long: seven bits per byte, the lowest first, in zigzag encoding.
+    fn read_long(&mut self) -> Result<i64, SchemaError> {
+        let mut value = 0_u64;
+        for shift in (0..70).step_by(7) {
+            let byte = self.read_exact(1)?[0];
+            value |= u64::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
+            if byte < 0x80 {
+                return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
+            }
+        }
+        Err(SchemaError::new("a number has no end".to_owned()))
+    }
+
+    fn read_int(&mut self) -> Result<i64, SchemaError> {
+        let value = self.read_long()?;
+        i32::try_from(value).map_or_else(|_| Err(SchemaError::new(format!("{value} is no int"))), |_| Ok(value))
+    }
+
+    fn read_bytes(&mut self) -> Result<&'a [u8], SchemaError> {
+        let length = self.read_long()?;
+        let length = usize::try_from(length).map_err(|_| SchemaError::new(format!("{length} is no length")))?;
+        self.read_exact(length)
+    }
+
+    fn read_string(&mut self) -> Result<&'a str, SchemaError> {
+        std::str::from_utf8(self.read_bytes()?).map_err(|_| SchemaError::new("a string is no UTF-8 text".to_owned()))
+    }
+
+    fn write_float(&mut self, value: f64, shown: String) {
+        // JSON has no numbers for these: they are text.
+        if value.is_finite() { self.text.push_str(&shown) } else { quote(&shown, &mut self.text) }
+    }
+
+    fn decode_value(&mut self, kind: &AvroType) -> DecodeResult {
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return Err(SchemaError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
+        }
+        if self.text.len() > self.text_max {
+            return Err(SchemaError::new("it would be too long as text".to_owned()));
+        }
+        match kind {
+            AvroType::Null => self.text.push_str("null"),
+            AvroType::Boolean => match self.read_exact(1)?[0] {
+                0 => self.text.push_str("false"),
+                1 => self.text.push_str("true"),
+                other => return Err(SchemaError::new(format!("{other} is no truth value"))),
+            },
+            AvroType::Int => self.decode_integer(|reader| reader.read_int())?,
+            AvroType::Long => self.decode_integer(|reader| reader.read_long())?,
+            AvroType::Float => {
+                let value = f32::from_le_bytes(self.read_exact(4)?.try_into().expect("four bytes"));
+                self.write_float(value.into(), format!("{value:?}"));
+            }
+            AvroType::Double => {
+                let value = f64::from_le_bytes(self.read_exact(8)?.try_into().expect("eight bytes"));
+                self.write_float(value, format!("{value:?}"));
+            }
+            AvroType::Bytes => quote_bytes(self.read_bytes()?, &mut self.text),
+            AvroType::String => quote(self.read_string()?, &mut self.text),
+            AvroType::Array(items) => self.decode_blocks(['[', ']'], |reader| reader.decode_value(items))?,
+            AvroType::Map(values) => self.decode_blocks(['{', '}'], |reader| {
+                let key = reader.read_string()?;
+                quote(key, &mut reader.text);
+                reader.text.push(':');
+                reader.decode_value(values).map_err(|error| error.in_field(key))
+            })?,
+            AvroType::Union(branches) => self.decode_union(branches)?,
+            AvroType::Named(index) => self.decode_named(*index)?,
+            AvroType::Logical(logical) => self.decode_logical(*logical)?,
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn decode_integer(&mut self, read: impl FnOnce(&mut Self) -> Result<i64, SchemaError>) -> DecodeResult {
+        let value = read(self)?;
+        let _ = write!(self.text, "{value}");
+        Ok(())
+    }
+
+    /// Arrays and maps come in blocks, each after its count; a negative count is followed by the size of the block.
+    fn decode_blocks(&mut self, [open, close]: [char; 2], item: impl Fn(&mut Self) -> DecodeResult) -> DecodeResult {
+        self.text.push(open);
+        let mut index = 0_usize;
+        loop {
+            let mut count = self.read_long()?;
+            if count == 0 {
+                break;
+            }
+            if count < 0 {
+                self.read_long()?;
+                count = count.checked_neg().ok_or_else(|| SchemaError::new(format!("{count} is no count")))?;
+            }
+            for _ in 0..count {
+                if index > 0 {
+                    self.text.push(',');
+                }
+                item(self).map_err(|error| if open == '[' { error.in_field(&index.to_string()) } else { error })?;
+                index += 1;
+            }
+        }
+        self.text.push(close);
+        Ok(())
+    }
+
+    fn decode_union(&mut self, branches: &[AvroType]) -> DecodeResult {
+        let chosen = self.read_long()?;
+        let branch = usize::try_from(chosen).ok().and_then(|chosen| branches.get(chosen));
+        let branch =
+            branch.ok_or_else(|| SchemaError::new(format!("type {chosen} of a union that has {}", branches.len())))?;
+        if *branch == AvroType::Null || !self.avro.is_ambiguous(branches) {
+            return self.decode_value(branch);
+        }
+        self.text.push('{');
+        quote(self.avro.type_name(branch), &mut self.text);
+        self.text.push(':');
+        self.decode_value(branch)?;
+        self.text.push('}');
+        Ok(())
+    }
+
+    fn decode_named(&mut self, index: usize) -> DecodeResult {
+        match &self.avro.named_type(index).shape {
+            NamedKind::Record(fields) => {
+                self.text.push('{');
+                for (index, field) in fields.iter().enumerate() {
+                    if index > 0 {
+                        self.text.push(',');
+                    }
+                    quote(&field.name, &mut self.text);
+                    self.text.push(':');
+                    self.decode_value(&field.kind).map_err(|error| error.in_field(&field.name))?;
+                }
+                self.text.push('}');
+            }
+            NamedKind::Enum { symbols, .. } => {
+                let chosen = self.read_long()?;
+                let symbol = usize::try_from(chosen).ok().and_then(|chosen| symbols.get(chosen));
+                let symbol = symbol.ok_or_else(|| SchemaError::new(format!("symbol {chosen} of {}", symbols.len())))?;
+                quote(symbol, &mut self.text);
+            }
+            NamedKind::Fixed { size, logical_type } => {
+                let bytes = self.read_exact(*size)?;
+                match logical_type.format(bytes) {
+                    Some(text) => quote(&text, &mut self.text),
+                    None => quote_bytes(bytes, &mut self.text),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn decode_logical(&mut self, logical: LogicalType) -> DecodeResult {
+        if let LogicalType::Decimal { scale } = logical {
+            let bytes = self.read_bytes()?;
+            match format_decimal(bytes, scale) {
+                Some(digits) => quote(&digits, &mut self.text),
+                None => quote_bytes(bytes, &mut self.text),
+            }
+            return Ok(());
+        }
+        let value = if *logical.underlying_type() == AvroType::Int { self.read_int()? } else { self.read_long()? };
+        match logical.format(value) {
+            Some(shown) => quote(&shown, &mut self.text),
+            None => {
+                let _ = write!(self.text, "{value}");
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,293 @@
+//! Encodes JSON as an Avro record. It accepts the output of `decode`, and Avro's own JSON with the type of a union
+//! around its value.
+//!
+//! Invariant: the cost depends only on the value: the type of a union is chosen without trying the others.
+
+use super::super::SchemaError;
+use super::super::json::Json;
+use super::logical_type::{LogicalType, parse_decimal};
+use super::{AvroSchema, AvroType, NamedKind, RecordField};
+use kafkarium_command::decimal::Decimal;
+
+/// The most levels of nested defaults.
+const DEPTH_MAX: usize = 100;
+
+impl AvroSchema {
+    /// Encodes a value as a record.
+    ///
+    /// # Errors
+    /// What does not fit, and why.
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
+        let mut writer = Encoder { avro: self, bytes: Vec::new(), depth: 0, is_default: false };
+        writer.encode_value(&self.root, value)?;
+        Ok(writer.bytes)
+    }
+
+    /// The first default value that is invalid for its field.
+    pub fn find_invalid_default(&self) -> Option<String> {
+        let records = self.names.iter().filter_map(|named| match &named.shape {
+            NamedKind::Record(fields) => Some((&named.name, fields)),
+            _ => None,
+        });
+        let mut fields = records.flat_map(|(name, fields)| fields.iter().map(move |field| (name, field)));
+        fields.find_map(|(name, field)| {
+            let default = field.default.as_ref()?;
+            let mut writer = Encoder { avro: self, bytes: Vec::new(), depth: 0, is_default: true };
+            let error = writer.encode_value(&field.kind, default).err()?;
+            Some(format!("Invalid default for field {}.{}: {default}: {error}", name, field.name))
+        })
+    }
+}
+
+struct Encoder<'a> {
+    avro: &'a AvroSchema,
+    bytes: Vec<u8>,
+    depth: usize,
+    /// Whether it writes a default value, which a schema contains in encoded form: decimals as bytes, times as numbers.
+    is_default: bool,
+}
+
+type EncodeResult = Result<(), SchemaError>;
+
+/// Checks that each field is there once: otherwise a value would be lost.
+fn check_unique_fields(value: &Json) -> EncodeResult {
+    value.duplicate_field().map_or(Ok(()), |name| Err(SchemaError::new(format!("{name} is there twice"))))
+}
+
+/// The bytes of a text with one character for each byte.
+fn latin1_bytes(text: &str) -> Option<Vec<u8>> {
+    text.chars().map(|ch| u8::try_from(u32::from(ch)).ok()).collect()
+}
+
+/// A number, or a text for values without a JSON number. `is_plain`: only a number.
+fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
+    match value {
+        Json::Text(text) if !is_plain && matches!(text.as_str(), "NaN" | "inf" | "-inf" | "Infinity" | "-Infinity") => {
+            text.parse().ok()
+        }
+        value => value.as_number().map(Decimal::to_f64),
+    }
+}
+
+impl Encoder<'_> {
+    fn write_long(&mut self, value: i64) {
+        let mut rest = ((value << 1) ^ (value >> 63)).cast_unsigned();
+        while rest >= 0x80 {
+            self.bytes.push((rest & 0x7f) as u8 | 0x80);
+            rest >>= 7;
+        }
+        self.bytes.push(rest as u8);
+    }
+
+    fn write_count(&mut self, count: usize) {
+        self.write_long(i64::try_from(count).expect("no memory has so much"));
+    }
+
+    fn write_bytes(&mut self, bytes: &[u8]) {
+        self.write_count(bytes.len());
+        self.bytes.extend_from_slice(bytes);
+    }
+
+    /// Whether a value can have a type, judged by its JSON type.
+    fn matches_type(&self, kind: &AvroType, value: &Json) -> bool {
+        match (kind, value) {
+            (AvroType::Null, Json::Null) | (AvroType::Boolean, Json::Bool(_)) | (AvroType::Array(_), Json::List(_)) => {
+                true
+            }
+            (AvroType::Int, value) => value.as_i64().is_some_and(|value| i32::try_from(value).is_ok()),
+            (AvroType::Long, value) => value.as_i64().is_some(),
+            (AvroType::Float | AvroType::Double, value) => parse_float(value, self.is_default).is_some(),
+            (AvroType::String, Json::Text(_)) | (AvroType::Map(_), Json::Object(_)) => true,
+            (AvroType::Bytes, Json::Text(text)) => latin1_bytes(text).is_some(),
+            (AvroType::Logical(logical), value) if self.is_default => {
+                self.matches_type(logical.underlying_type(), value)
+            }
+            (AvroType::Logical(LogicalType::Decimal { scale }), Json::Text(text)) => {
+                parse_decimal(text, *scale).is_some()
+            }
+            (AvroType::Logical(logical), Json::Text(text)) => logical.parse(text).is_some(),
+            (AvroType::Logical(logical), value) => self.matches_type(logical.underlying_type(), value),
+            (AvroType::Named(index), value) => match (&self.avro.named_type(*index).shape, value) {
+                (NamedKind::Record(fields), Json::Object(given)) => {
+                    let is_there = |name: &str| value.get(name).is_some();
+                    fields.iter().all(|field| is_there(&field.name) || field.default.is_some())
+                        && given.iter().all(|(name, _)| fields.iter().any(|field| field.name == *name))
+                }
+                (NamedKind::Enum { symbols, .. }, Json::Text(text)) => symbols.contains(text),
+                (NamedKind::Fixed { .. }, Json::Text(_)) => true,
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    fn encode_value(&mut self, kind: &AvroType, value: &Json) -> EncodeResult {
+        let error = || SchemaError::new(format!("{} is no {}", value.type_name(), self.avro.type_name(kind)));
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return Err(SchemaError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
+        }
+        match (kind, value) {
+            (AvroType::Null, Json::Null) => {}
+            (AvroType::Boolean, Json::Bool(value)) => self.bytes.push((*value).into()),
+            (AvroType::Int, _) => {
+                let integer = value.as_i64().filter(|value| i32::try_from(*value).is_ok());
+                let integer = integer.ok_or_else(error)?;
+                self.write_long(integer);
+            }
+            (AvroType::Long, _) => {
+                let integer = value.as_i64().ok_or_else(error)?;
+                self.write_long(integer);
+            }
+            (AvroType::Float, _) => {
+                let value = parse_float(value, self.is_default).ok_or_else(error)? as f32;
+                self.bytes.extend_from_slice(&value.to_le_bytes());
+            }
+            (AvroType::Double, _) => {
+                let value = parse_float(value, self.is_default).ok_or_else(error)?;
+                self.bytes.extend_from_slice(&value.to_le_bytes());
+            }
+            (AvroType::Bytes, Json::Text(text)) => {
+                let bytes = latin1_bytes(text)
+                    .ok_or_else(|| SchemaError::new("bytes have characters up to ÿ alone".to_owned()))?;
+                self.write_bytes(&bytes);
+            }
+            (AvroType::String, Json::Text(text)) => self.write_bytes(text.as_bytes()),
+            (AvroType::Array(items), Json::List(values)) => {
+                if !values.is_empty() {
+                    self.write_count(values.len());
+                }
+                for (index, value) in values.iter().enumerate() {
+                    self.encode_value(items, value).map_err(|error| error.in_field(&index.to_string()))?;
+                }
+                self.write_long(0);
+            }
+            (AvroType::Map(values), Json::Object(fields)) => {
+                check_unique_fields(value)?;
+                if !fields.is_empty() {
+                    self.write_count(fields.len());
+                }
+                for (name, value) in fields {
+                    self.write_bytes(name.as_bytes());
+                    self.encode_value(values, value).map_err(|error| error.in_field(name))?;
+                }
+                self.write_long(0);
+            }
+            (AvroType::Union(branches), value) => self.encode_union(branches, value)?,
+            (AvroType::Named(index), value) => self.encode_named(*index, value)?,
+            (AvroType::Logical(logical), value) if self.is_default => {
+                self.encode_value(logical.underlying_type(), value)?
+            }
+            (AvroType::Logical(logical), value) => self.encode_logical(*logical, value)?,
+            _ => return Err(error()),
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn encode_union(&mut self, branches: &[AvroType], value: &Json) -> EncodeResult {
+        if let [(name, inner)] = value.fields()
+            && !self.is_default
+            && let Some(index) = branches.iter().position(|branch| self.avro.type_name(branch) == name)
+        {
+            self.write_count(index);
+            return self.encode_value(&branches[index], inner);
+        }
+        // If only one type is possible, its error is the most useful.
+        let index = branches.iter().position(|branch| self.matches_type(branch, value)).or_else(|| {
+            let mut others = branches.iter().enumerate().filter(|(_, branch)| **branch != AvroType::Null);
+            others.next().filter(|_| others.next().is_none() && *value != Json::Null).map(|(index, _)| index)
+        });
+        let Some(index) = index else {
+            let names: Vec<&str> = branches.iter().map(|branch| self.avro.type_name(branch)).collect();
+            return Err(SchemaError::new(format!("{} is none of {}", value.type_name(), names.join(", "))));
+        };
+        self.write_count(index);
+        self.encode_value(&branches[index], value)
+    }
+
+    fn encode_named(&mut self, index: usize, value: &Json) -> EncodeResult {
+        let avro = self.avro;
+        let named = avro.named_type(index);
+        match (&named.shape, value) {
+            (NamedKind::Record(fields), Json::Object(given)) => {
+                if let Some((name, _)) = given.iter().find(|(name, _)| fields.iter().all(|field| field.name != *name)) {
+                    return Err(SchemaError::new(format!("{} has no field {name}", named.name)));
+                }
+                check_unique_fields(value)?;
+                for field in fields {
+                    let written = match (value.get(&field.name), &field.default) {
+                        (Some(value), _) => self.encode_value(&field.kind, value),
+                        (None, Some(default)) => self.encode_default(field, default),
+                        (None, None) => {
+                            return Err(SchemaError::new(format!("{} requires the field {}", named.name, field.name)));
+                        }
+                    };
+                    written.map_err(|error| error.in_field(&field.name))?;
+                }
+                Ok(())
+            }
+            (NamedKind::Enum { symbols, .. }, Json::Text(text)) => {
+                let index = symbols.iter().position(|symbol| symbol == text);
+                let index =
+                    index.ok_or_else(|| SchemaError::new(format!("{text} is none of {}", symbols.join(", "))))?;
+                self.write_count(index);
+                Ok(())
+            }
+            (NamedKind::Fixed { size, logical_type }, Json::Text(text)) => {
+                let logical = logical_type.parse(text, *size).filter(|_| !self.is_default);
+                let plain = || latin1_bytes(text).filter(|bytes| bytes.len() == *size);
+                let wrong = || {
+                    SchemaError::new(format!(
+                        "{text} is no {}: it has {size} bytes, as {}",
+                        named.name,
+                        logical_type.description()
+                    ))
+                };
+                self.bytes.extend(logical.or_else(plain).ok_or_else(wrong)?);
+                Ok(())
+            }
+            _ => Err(SchemaError::new(format!("{} is no {}", value.type_name(), named.name))),
+        }
+    }
+
+    /// Writes the default value of a missing field.
+    fn encode_default(&mut self, field: &RecordField, default: &Json) -> EncodeResult {
+        let (length, depth) = (self.bytes.len(), self.depth);
+        let was_default = std::mem::replace(&mut self.is_default, true);
+        let written = self.encode_value(&field.kind, default);
+        self.is_default = was_default;
+        if written.is_ok() || was_default {
+            return written;
+        }
+        // Some schemas contain the readable form, which other registries accept.
+        self.bytes.truncate(length);
+        self.depth = depth;
+        self.encode_value(&field.kind, default).or(written)
+    }
+
+    fn encode_logical(&mut self, logical: LogicalType, value: &Json) -> EncodeResult {
+        match (logical, value) {
+            (LogicalType::Decimal { scale }, Json::Text(text)) => match parse_decimal(text, scale) {
+                Some(bytes) => self.write_bytes(&bytes),
+                None => {
+                    let reason = format!("{text} is no decimal with up to {scale} digits behind the point");
+                    return Err(SchemaError::new(reason));
+                }
+            },
+            (LogicalType::Decimal { scale }, Json::Number(number)) => match parse_decimal(number.text(), scale) {
+                Some(bytes) => self.write_bytes(&bytes),
+                None => {
+                    return Err(SchemaError::new(format!("{number} has more than {scale} digits behind the point")));
+                }
+            },
+            (_, Json::Text(text)) => {
+                let wrong = || SchemaError::new(format!("{text} is no {}", logical.description()));
+                let value = logical.parse(text).ok_or_else(wrong)?;
+                self.write_long(value);
+            }
+            (_, value) => self.encode_value(logical.underlying_type(), value)?,
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,190 @@
+//! The schemas that `produce`, `consume` and other readers and writers need. Each is requested once from the registry,
+//! ours or a remote one.
+//!
+//! Invariants: if a registry does not answer, a stream of records waits once in [`RETRY_BACKOFF`], not for each record. A
+//! record that does not fit its schema is returned with the reason. Credentials are sent only to the registry.
+//!
+//! Not here: the use of the decoded text.
+
+use super::{Json, Schema, SchemaReference, SchemaSource, wire};
+use bytes::Bytes;
+use kafkarium_admin::net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_admin::net::http;
+use kafkarium_client::consumer::ConsumerRecord;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The timeout of requests to the registry.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a missing schema is not requested again.
+const RETRY_BACKOFF: Duration = Duration::from_secs(10);
+
+/// A schema, or why there is none and since when.
+type CacheEntry = Result<Arc<Schema>, (String, Instant)>;
+
+/// Fetches schemas from a schema registry, caches them by id, and decodes records with them.
+#[derive(Debug)]
+pub struct SchemaCache {
+    access: Arc<RegistryConfig>,
+    agent: ureq::Agent,
+    entries: Mutex<BTreeMap<i32, CacheEntry>>,
+}
+
+impl SchemaCache {
+    /// The cache for a cluster's registry; `None`: it has no registry configured. Fails if the configuration is
+    /// invalid.
+    ///
+    /// # Errors
+    /// What is wrong with the configuration.
+    pub fn for_cluster(access: &ConnectionConfig) -> Result<Option<Arc<SchemaCache>>, String> {
+        access.registry.clone().transpose()?.map(SchemaCache::new).transpose()
+    }
+
+    /// A lexicon for this registry.
+    ///
+    /// # Errors
+    /// If it requires TLS, and the system has no trusted authorities.
+    pub fn new(access: Arc<RegistryConfig>) -> Result<Arc<SchemaCache>, String> {
+        let agent = http::agent(&access.url, access.trusted.as_deref(), REQUEST_TIMEOUT)?;
+        Ok(Arc::new(SchemaCache { access, agent, entries: Mutex::default() }))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<i32, CacheEntry>> {
+        // Consistent after every operation, even after a panic.
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn get_json(&self, path: &str) -> Result<Json, String> {
+        let url = &self.access.url;
+        let mut request = self.agent.get(format!("{url}{path}")).header("Accept", "application/json");
+        if let Some(login) = &self.access.authorization {
+            request = request.header("Authorization", login.reveal());
+        }
+        let failed = |error: ureq::Error| format!("the schema registry at {url} does not answer: {error}");
+        let mut response = request.call().map_err(failed)?;
+        let text = response.body_mut().read_to_string().map_err(failed)?;
+        let json = Json::parse(&text);
+        if response.status().is_success() {
+            return json.map_err(|_| format!("{url} answers no JSON: it is no schema registry"));
+        }
+        let message = json.ok().and_then(|json| json.get_str("message").map(str::to_owned)).unwrap_or_default();
+        Err(format!("the schema registry refuses ({}): {message}", response.status().as_u16()))
+    }
+
+    fn parse_schema(&self, json: &Json) -> Result<Schema, String> {
+        let mut text = SchemaSource::from_json(json).map_err(|error| error.message)?;
+        let find = |reference: &SchemaReference| {
+            let path =
+                format!("/subjects/{}/versions/{}?deleted=true", percent_encode(&reference.subject), reference.version);
+            SchemaSource::from_json(&self.get_json(&path)?).map(Arc::new).map_err(|error| error.message)
+        };
+        let others = text.resolve_references(find)?;
+        Schema::parse(&mut text, &others, false)
+    }
+
+    /// The schema with an id. Waits for the registry if it is not known yet.
+    fn schema(&self, id: i32) -> Result<Arc<Schema>, String> {
+        match self.lock().get(&id) {
+            Some(Ok(schema)) => return Ok(Arc::clone(schema)),
+            Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => return Err(reason.clone()),
+            _ => {}
+        }
+        let found =
+            self.get_json(&format!("/schemas/ids/{id}")).and_then(|json| self.parse_schema(&json)).map(Arc::new);
+        self.lock().insert(id, found.clone().map_err(|reason| (reason, Instant::now())));
+        found
+    }
+
+    /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
+    pub fn decode(&self, bytes: &[u8]) -> Option<Result<String, String>> {
+        let (id, value) = wire::split_header(bytes)?;
+        let text = self.schema(id).and_then(|schema| schema.decode(value).map_err(|error| error.to_string()));
+        Some(text.map_err(|reason| format!("schema {id}: {reason}")))
+    }
+
+    /// The same for people: an invalid one is shown as the reason and its bytes.
+    pub fn decode_lossy(&self, bytes: &[u8]) -> Option<String> {
+        let decoded = self.decode(bytes)?;
+        Some(decoded.unwrap_or_else(|reason| format!("({reason}) {}", bytes.escape_ascii())))
+    }
+
+    /// Replaces a record's key and value by their JSON. False if neither has a schema.
+    pub fn decode_record(&self, record: &mut ConsumerRecord) -> bool {
+        let mut is_any = false;
+        for part in [&mut record.record.key, &mut record.record.value] {
+            if let Some(text) = part.as_deref().and_then(|bytes| self.decode_lossy(bytes)) {
+                *part = Some(Bytes::from(text));
+                is_any = true;
+            }
+        }
+        is_any
+    }
+
+    /// The latest schema of a subject, for a producer.
+    ///
+    /// # Errors
+    /// If there is none, or the registry does not answer.
+    pub fn serializer(&self, subject: &str) -> Result<SchemaSerializer, String> {
+        let json = self.get_json(&format!("/subjects/{}/versions/latest", percent_encode(subject)))?;
+        let id = json.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
+        let id = id.ok_or_else(|| format!("the schema registry reports no id for {subject}"))?;
+        Ok(SchemaSerializer { id, schema: Arc::new(self.parse_schema(&json)?) })
+    }
+}
+
+/// A name, escaped for a path.
+fn percent_encode(name: &str) -> String {
+    let escape = |byte: u8| match byte {
+        b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'.' | b'~' => char::from(byte).to_string(),
+        byte => format!("%{byte:02X}"),
+    };
+    name.bytes().map(escape).collect()
+}
+
+/// Encodes values with a schema.
+#[derive(Debug, Clone)]
+pub struct SchemaSerializer {
+    id: i32,
+    schema: Arc<Schema>,
+}
+
+impl SchemaSerializer {
+    /// The bytes of a value in JSON. Any other input is a text, so that it needs no quotes.
+    ///
+    /// # Errors
+    /// What does not fit, and why.
+    pub fn serialize(&self, value: &[u8]) -> Result<Vec<u8>, String> {
+        let text = std::str::from_utf8(value).map_err(|_| "it is no UTF-8 text".to_owned())?;
+        let parsed = match Json::parse_with_duplicates(text) {
+            Err(reason) if text.trim_start().starts_with(['{', '[', '"']) => return Err(reason),
+            parsed => parsed.ok(),
+        };
+        let as_text = || self.schema.encode(&Json::from(text));
+        let bytes = match &parsed {
+            None => as_text(),
+            Some(json @ Json::Text(_)) => self.schema.encode_text(text, json),
+            // It may be a text that looks like a number: 007.
+            Some(json) => self.schema.encode_text(text, json).or_else(|error| as_text().map_err(|_| error)),
+        };
+        bytes.map(|bytes| wire::with_header(self.id, &bytes)).map_err(|error| error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_serializer_accepts_unquoted_text() {
+        let mut text = SchemaSource::from_json(&Json::object([("schema", "\"string\"".into())])).expect("a schema");
+        let schema = Arc::new(Schema::parse(&mut text, &[], false).expect("a schema"));
+        let serializer = SchemaSerializer { id: 1, schema };
+        for (value, expected) in [("Bern", "Bern"), ("\"Bern\"", "Bern"), ("007", "007"), ("7", "7")] {
+            let bytes = serializer.serialize(value.as_bytes()).expect(value);
+            assert_eq!(&bytes[6..], expected.as_bytes());
+        }
+        assert!(serializer.serialize(b"{\"a\"").is_err());
+        assert_eq!(percent_encode("a/b c-value"), "a%2Fb%20c-value");
+    }
+}

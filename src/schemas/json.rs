@@ -1,0 +1,370 @@
+//! JSON with the original order of fields and all digits of numbers, because the text of a schema is its identity.
+//!
+//! The values of `serde_json` store numbers with a point or more than 64 bits as floats.
+
+use kafkarium_command::decimal::Decimal;
+use std::collections::HashSet;
+use std::fmt;
+
+/// The most levels of nested lists and objects.
+const DEPTH_MAX: usize = 128;
+
+/// A value of JSON.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Json {
+    Null,
+    /// `true` or `false`
+    Bool(bool),
+    Number(Decimal),
+    /// A string
+    Text(String),
+    /// An array
+    List(Vec<Json>),
+    /// An object: its fields in their order.
+    Object(Vec<(String, Json)>),
+}
+
+impl Json {
+    /// Parses a text. Of repeated fields the last one counts, as in other parsers.
+    ///
+    /// # Errors
+    /// Why it is not JSON, with the position.
+    pub fn parse(text: &str) -> Result<Json, String> {
+        Json::parse_with(text, true)
+    }
+
+    /// Parses a text that must not lose anything: it keeps repeated fields.
+    ///
+    /// # Errors
+    /// Why it is not JSON, with the position.
+    pub fn parse_with_duplicates(text: &str) -> Result<Json, String> {
+        Json::parse_with(text, false)
+    }
+
+    fn parse_with(text: &str, dedups_fields: bool) -> Result<Json, String> {
+        let mut parser = JsonParser { text, at: 0, dedups_fields, depth: 0 };
+        let value = parser.parse_value();
+        let value = value.and_then(|value| {
+            parser.skip_whitespace();
+            if parser.at == text.len() { Ok(value) } else { Err("there is more after its end") }
+        });
+        value.map_err(|reason| {
+            let before = &text[..parser.at];
+            let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
+            format!("{reason} at line {} column {column}", before.matches('\n').count() + 1)
+        })
+    }
+
+    /// The name of a repeated field of an object.
+    pub fn duplicate_field(&self) -> Option<&str> {
+        let mut seen = HashSet::new();
+        self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
+    }
+
+    pub fn object<const N: usize>(fields: [(&str, Json); N]) -> Json {
+        Json::Object(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+    }
+
+    pub fn list<T: Into<Json>>(items: impl IntoIterator<Item = T>) -> Json {
+        Json::List(items.into_iter().map(Into::into).collect())
+    }
+
+    /// An object's field.
+    pub fn get(&self, name: &str) -> Option<&Json> {
+        self.fields().iter().rev().find_map(|(field, value)| (field == name).then_some(value))
+    }
+
+    /// The fields of an object; other values have none.
+    pub fn fields(&self) -> &[(String, Json)] {
+        if let Json::Object(fields) = self { fields } else { &[] }
+    }
+
+    /// The items of a list; other values have none.
+    pub fn items(&self) -> &[Json] {
+        if let Json::List(items) = self { items } else { &[] }
+    }
+
+    /// A string's text.
+    pub fn as_str(&self) -> Option<&str> {
+        if let Json::Text(text) = self { Some(text) } else { None }
+    }
+
+    /// The text in an object's field.
+    pub fn get_str(&self, name: &str) -> Option<&str> {
+        self.get(name).and_then(Json::as_str)
+    }
+
+    pub fn as_number(&self) -> Option<&Decimal> {
+        if let Json::Number(number) = self { Some(number) } else { None }
+    }
+
+    /// The value of an integer.
+    pub fn as_i64(&self) -> Option<i64> {
+        self.as_number().and_then(Decimal::to_i64)
+    }
+
+    /// The same with the fields of every object sorted by name.
+    #[must_use]
+    pub fn sorted(&self) -> Json {
+        match self {
+            Json::List(items) => Json::List(items.iter().map(Json::sorted).collect()),
+            Json::Object(fields) => {
+                let mut fields: Vec<_> = fields.iter().map(|(name, value)| (name.clone(), value.sorted())).collect();
+                fields.sort_by(|(one, _), (other, _)| one.cmp(other));
+                Json::Object(fields)
+            }
+            other => other.clone(),
+        }
+    }
+
+    /// Its type, for messages: `a string`.
+    pub fn type_name(&self) -> &'static str {
+        match self {
+            Json::Null => "null",
+            Json::Bool(_) => "a truth value",
+            Json::Number(_) => "a number",
+            Json::Text(_) => "a string",
+            Json::List(_) => "a list",
+            Json::Object(_) => "an object",
+        }
+    }
+}
+
+impl From<&str> for Json {
+    fn from(text: &str) -> Json {
+        Json::Text(text.to_owned())
+    }
+}
+
+impl From<String> for Json {
+    fn from(text: String) -> Json {
+        Json::Text(text)
+    }
+}
+
+impl From<i32> for Json {
+    fn from(number: i32) -> Json {
+        Json::Number(i64::from(number).into())
+    }
+}
+
+impl From<bool> for Json {
+    fn from(value: bool) -> Json {
+        Json::Bool(value)
+    }
+}
+
+/// Writes a string in quotes.
+pub(super) fn quote(text: &str, out: &mut String) {
+    out.push('"');
+    for ch in text.chars() {
+        match ch {
+            '"' => out.push_str("\\\""),
+            '\\' => out.push_str("\\\\"),
+            '\n' => out.push_str("\\n"),
+            '\r' => out.push_str("\\r"),
+            '\t' => out.push_str("\\t"),
+            ch if u32::from(ch) < 0x20 => out.push_str(&format!("\\u{:04x}", u32::from(ch))),
+            ch => out.push(ch),
+        }
+    }
+    out.push('"');
+}
+
+/// Without white space.
+impl fmt::Display for Json {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let quoted = |text: &str| {
+            let mut out = String::with_capacity(text.len() + 2);
+            quote(text, &mut out);
+            out
+        };
+        match self {
+            Json::Null => f.write_str("null"),
+            Json::Bool(value) => write!(f, "{value}"),
+            Json::Number(number) => write!(f, "{number}"),
+            Json::Text(text) => f.write_str(&quoted(text)),
+            Json::List(items) => {
+                f.write_str("[")?;
+                for (index, item) in items.iter().enumerate() {
+                    write!(f, "{}{item}", if index > 0 { "," } else { "" })?;
+                }
+                f.write_str("]")
+            }
+            Json::Object(fields) => {
+                f.write_str("{")?;
+                for (index, (name, value)) in fields.iter().enumerate() {
+                    write!(f, "{}{}:{value}", if index > 0 { "," } else { "" }, quoted(name))?;
+                }
+                f.write_str("}")
+            }
+        }
+    }
+}
+
+/// Of repeated fields the last one counts, as in other parsers.
+fn dedup_fields(mut fields: Vec<(String, Json)>) -> Vec<(String, Json)> {
+    let names: HashSet<&str> = fields.iter().map(|(name, _)| name.as_str()).collect();
+    if names.len() < fields.len() {
+        let mut seen = HashSet::new();
+        fields.reverse();
+        fields.retain(|(name, _)| seen.insert(name.clone()));
+        fields.reverse();
+    }
+    fields
+}
+
+struct JsonParser<'a> {
+    text: &'a str,
+    at: usize,
+    dedups_fields: bool,
+    depth: usize,
+}
+
+type ParseResult<T> = Result<T, &'static str>;
+
+impl JsonParser<'_> {
+    fn rest(&self) -> &str {
+        &self.text[self.at..]
+    }
+
+    fn skip_whitespace(&mut self) {
+        self.at = self.text.len() - self.rest().trim_start_matches([' ', '\t', '\r', '\n']).len();
+    }
+
+    fn eat(&mut self, ch: char) -> bool {
+        self.skip_whitespace();
+        let is_there = self.rest().starts_with(ch);
+        self.at += usize::from(is_there);
+        is_there
+    }
+
+    fn parse_value(&mut self) -> ParseResult<Json> {
+        const LITERALS: [(&str, Json); 3] =
+            [("null", Json::Null), ("true", Json::Bool(true)), ("false", Json::Bool(false))];
+        self.skip_whitespace();
+        match self.rest().as_bytes().first() {
+            Some(b'{') => self.parse_nested(JsonParser::parse_object),
+            Some(b'[') => self.parse_nested(JsonParser::parse_array),
+            Some(b'"') => self.parse_string().map(Json::Text),
+            Some(b'-' | b'0'..=b'9') => {
+                let number = Decimal::parse_prefix(self.rest()).ok_or("invalid number")?;
+                self.at += number.text().len();
+                Ok(Json::Number(number))
+            }
+            None => Err("a value is missing"),
+            Some(_) => {
+                let (literal, value) = LITERALS
+                    .into_iter()
+                    .find(|(literal, _)| self.rest().starts_with(literal))
+                    .ok_or("expected value")?;
+                self.at += literal.len();
+                Ok(value)
+            }
+        }
+    }
+
+    fn parse_nested(&mut self, read: fn(&mut Self) -> ParseResult<Json>) -> ParseResult<Json> {
+        self.depth += 1;
+        if self.depth > DEPTH_MAX {
+            return Err("lists and objects stand in each other too often");
+        }
+        self.at += 1;
+        let value = read(self)?;
+        self.depth -= 1;
+        Ok(value)
+    }
+
+    fn parse_array(&mut self) -> ParseResult<Json> {
+        let mut items = Vec::new();
+        while !self.eat(']') {
+            if !items.is_empty() && !self.eat(',') {
+                return Err("expected `,` or `]`");
+            }
+            items.push(self.parse_value()?);
+        }
+        Ok(Json::List(items))
+    }
+
+    fn parse_object(&mut self) -> ParseResult<Json> {
+        let mut fields = Vec::new();
+        while !self.eat('}') {
+            if !fields.is_empty() && !self.eat(',') {
+                return Err("expected `,` or `}`");
+            }
+            self.skip_whitespace();
+            if !self.rest().starts_with('"') {
+                return Err("put the name of a field in double quotes");
+            }
+            let name = self.parse_string()?;
+            if !self.eat(':') {
+                return Err("expected `:`");
+            }
+            fields.push((name, self.parse_value()?));
+        }
+        Ok(Json::Object(if self.dedups_fields { dedup_fields(fields) } else { fields }))
+    }
+
+    fn parse_string(&mut self) -> ParseResult<String> {
+        self.at += 1;
+        let mut text = String::new();
+        loop {
+            let length = self.rest().find(['"', '\\']).ok_or("this string has no end")?;
+            let plain = &self.text[self.at..self.at + length];
+            if plain.bytes().any(|byte| byte < 0x20) {
+                return Err("a string has a control character that is not escaped");
+            }
+            text.push_str(plain);
+            self.at += length + 1;
+            if self.text.as_bytes()[self.at - 1] == b'"' {
+                return Ok(text);
+            }
+            text.push(self.parse_escape()?);
+        }
+    }
+
+    /// The character of an escape sequence.
+    fn parse_escape(&mut self) -> ParseResult<char> {
+        let ch = *self.rest().as_bytes().first().ok_or("this string has no end")?;
+        self.at += usize::from(ch.is_ascii());
+        Ok(match ch {
+            b'"' | b'\\' | b'/' => char::from(ch),
+            b'b' => '\u{8}',
+            b'f' => '\u{c}',
+            b'n' => '\n',
+            b'r' => '\r',
+            b't' => '\t',
+            b'u' => {
+                let first = self.parse_code_unit()?;
+                let is_pair = (0xD800..0xDC00).contains(&first) && self.rest().starts_with("\\u");
+                self.at += 2 * usize::from(is_pair);
+                let units = [first, if is_pair { self.parse_code_unit()? } else { 0 }];
+                let mut decoded = char::decode_utf16(units[..1 + usize::from(is_pair)].iter().copied());
+                decoded.next().and_then(Result::ok).ok_or("half of a character")?
+            }
+            _ => return Err("invalid escape"),
+        })
+    }
+
+    fn parse_code_unit(&mut self) -> ParseResult<u16> {
+        let digits = self.rest().get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let unit = digits.and_then(|digits| u16::from_str_radix(digits, 16).ok()).ok_or("invalid escape")?;
+        self.at += 4;
+        Ok(unit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parsed_json_prints_unchanged() {
+        let text = r#"{"z":1,"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{}}"#;
+        let json = Json::parse(text).expect("JSON");
+        assert_eq!(json.to_string(), text);
+        assert_eq!(json.sorted().to_string(), r#"{"a":[true,null,-2.5,"é\n\"\\\u0001"],"m":{},"z":1}"#);
+        assert_eq!(Json::parse(r#"{"a":1,"b":2,"a":3}"#).expect("JSON").to_string(), r#"{"b":2,"a":3}"#);
+        assert!(Json::parse("{").is_err() && Json::parse("{} x").is_err());
+    }
+}

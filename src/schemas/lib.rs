@@ -1,0 +1,380 @@
+//! Schemas: decoding and encoding of records, and the schema registry.
+//!
+//! A record from a schema registry's serializer starts with the id of its schema ([`wire`]). The [`registry`] returns the schema with that id.
+//! [`Schema`] converts the rest to JSON and back, and checks whether one schema can read the records of another.
+//!
+//! Invariants: no schema and no record causes a panic or endless work. The error for a record that does not fit its schema has the place and the
+//! reason.
+//!
+//! Consumers and producers use a [`SchemaCache`](cache::SchemaCache), which requests each schema from a registry once.
+//!
+//! Not here: the registry's REST interface (`http`).
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod avro;
+pub mod cache;
+mod json;
+mod json_schema;
+mod protobuf;
+pub mod registry;
+pub mod wire;
+
+pub use json::Json;
+
+use avro::AvroSchema;
+use json_schema::JsonSchema;
+use protobuf::ProtobufSchema;
+use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use std::fmt;
+use std::sync::Arc;
+
+/// The languages of schemas.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SchemaKind {
+    Avro,
+    /// JSON Schema
+    Json,
+    Protobuf,
+}
+
+impl SchemaKind {
+    pub const ALL: [SchemaKind; 3] = [SchemaKind::Avro, SchemaKind::Json, SchemaKind::Protobuf];
+
+    /// Its name in the registry.
+    pub fn name(self) -> &'static str {
+        match self {
+            SchemaKind::Avro => "AVRO",
+            SchemaKind::Json => "JSON",
+            SchemaKind::Protobuf => "PROTOBUF",
+        }
+    }
+
+    pub fn from_name(name: &str) -> Option<SchemaKind> {
+        SchemaKind::ALL.into_iter().find(|kind| kind.name() == name)
+    }
+}
+
+/// A schema that another schema needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SchemaReference {
+    /// Its name in that schema.
+    pub name: String,
+    pub subject: String,
+    pub version: i32,
+}
+
+/// A schema as it was registered.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SchemaSource {
+    /// Its language.
+    pub kind: SchemaKind,
+    /// Its text.
+    pub schema: String,
+    /// The schemas that it needs.
+    pub references: Vec<SchemaReference>,
+    /// Properties from its owner, which the registry only stores.
+    pub metadata: Option<Json>,
+    /// Rules for its clients, which the registry only stores.
+    pub rule_set: Option<Json>,
+}
+
+/// A hash that is equal for equivalent texts.
+pub type SchemaFingerprint = [u8; SHA256_OUTPUT_LEN];
+
+/// The schemas that another one needs, with their names there.
+type ResolvedReferences = Vec<(String, Arc<SchemaSource>)>;
+
+/// The most schemas that one may need, directly and indirectly.
+const REFERENCES_MAX: usize = 1_000;
+
+impl SchemaSource {
+    /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
+    pub fn fingerprint(&self) -> SchemaFingerprint {
+        let normalized = match self.kind {
+            SchemaKind::Avro => Json::parse(&self.schema)
+                .map_or_else(|_| self.schema.clone(), |json| AvroSchema::canonical(&json, false)),
+            SchemaKind::Json => self.schema.clone(),
+            SchemaKind::Protobuf => ProtobufSchema::normalize(&self.schema),
+        };
+        let normalized = SchemaSource { schema: normalized, ..self.clone() };
+        let fields = [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
+        digest(&SHA256, Json::Object(fields).to_string().as_bytes()).as_ref().try_into().expect("a hash has its length")
+    }
+
+    /// All schemas that it needs, with their names there, each after those that it needs itself.
+    ///
+    /// # Errors
+    /// Which one is missing, and why.
+    fn resolve_references(
+        &self,
+        mut find: impl FnMut(&SchemaReference) -> Result<Arc<SchemaSource>, String>,
+    ) -> Result<ResolvedReferences, String> {
+        let mut found = Vec::new();
+        // The stack of a depth-first search. A schema returns to it behind those that it needs.
+        let mut left: Vec<Result<(String, Arc<SchemaSource>), SchemaReference>> =
+            self.references.iter().rev().cloned().map(Err).collect();
+        let mut visited = Vec::new();
+        while let Some(next) = left.pop() {
+            let reference = match next {
+                Ok(ready) => {
+                    found.push(ready);
+                    continue;
+                }
+                Err(reference) => reference,
+            };
+            let key = (reference.subject.clone(), reference.version);
+            if visited.contains(&key) {
+                continue;
+            }
+            visited.push(key);
+            if visited.len() > REFERENCES_MAX {
+                return Err(format!("it needs more than {REFERENCES_MAX} other schemas"));
+            }
+            let text = find(&reference)
+                .map_err(|reason| format!("the reference {} leads nowhere: {reason}", reference.name))?;
+            left.push(Ok((reference.name, Arc::clone(&text))));
+            left.extend(text.references.iter().rev().cloned().map(Err));
+        }
+        Ok(found)
+    }
+}
+
+/// A parsed schema.
+#[derive(Debug, Clone)]
+pub enum Schema {
+    Avro(AvroSchema),
+    /// JSON Schema
+    Json(JsonSchema),
+    Protobuf(ProtobufSchema),
+}
+
+impl Schema {
+    /// Parses a schema and replaces its text by the canonical form. `others` are all schemas that it needs, with their names there, each after those
+    /// that it needs itself; `normalize`: the order of unknown fields does not count.
+    ///
+    /// # Errors
+    /// Why it is invalid.
+    pub fn parse(
+        text: &mut SchemaSource,
+        others: &[(String, Arc<SchemaSource>)],
+        normalize: bool,
+    ) -> Result<Schema, String> {
+        if let Some((name, other)) = others.iter().find(|(_, other)| other.kind != text.kind) {
+            return Err(format!("{name} is a schema of type {}", other.kind.name()));
+        }
+        if text.kind == SchemaKind::Protobuf {
+            let others: Vec<(&str, &str)> =
+                others.iter().map(|(name, other)| (name.as_str(), other.schema.as_str())).collect();
+            let (schema, source) = ProtobufSchema::parse(&text.schema, &others)?;
+            text.schema = source;
+            return Ok(Schema::Protobuf(schema));
+        }
+        let json = Json::parse(&text.schema)?;
+        let read = |(name, other): &(String, Arc<SchemaSource>)| Ok((name.clone(), Json::parse(&other.schema)?));
+        let others = others.iter().map(read).collect::<Result<Vec<(String, Json)>, String>>()?;
+        if text.kind == SchemaKind::Json {
+            let schema = JsonSchema::parse(&json, others)?;
+            text.schema = if normalize { json.sorted() } else { json }.to_string();
+            return Ok(Schema::Json(schema));
+        }
+        let avro = AvroSchema::parse(&json, &others.iter().map(|(_, other)| other).collect::<Vec<_>>())?;
+        text.schema = AvroSchema::canonical(&json, normalize);
+        Ok(Schema::Avro(avro))
+    }
+
+    /// The text of an Avro schema with its references included. `None`: it is another type, or invalid.
+    fn inline_references(
+        text: &SchemaSource,
+        others: &[(String, Arc<SchemaSource>)],
+        normalize: bool,
+    ) -> Option<String> {
+        if text.kind != SchemaKind::Avro {
+            return None;
+        }
+        let others = others.iter().map(|(_, other)| Json::parse(&other.schema).ok()).collect::<Option<Vec<Json>>>()?;
+        Some(AvroSchema::inline_references(
+            &Json::parse(&text.schema).ok()?,
+            &others.iter().collect::<Vec<_>>(),
+            normalize,
+        ))
+    }
+
+    /// An error that prevents the registration of a schema, but not its use.
+    fn registration_error(&self) -> Option<String> {
+        if let Schema::Avro(avro) = self { avro.find_invalid_default() } else { None }
+    }
+
+    /// The schema's descriptor, for clients without a parser: only Protobuf has one.
+    pub fn descriptor_base64(&self) -> Option<String> {
+        if let Schema::Protobuf(schema) = self { Some(schema.descriptor_base64()) } else { None }
+    }
+
+    /// The value after the schema's id in a record, as JSON.
+    ///
+    /// # Errors
+    /// What does not fit, and why.
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
+        match self {
+            Schema::Avro(avro) => avro.decode(bytes),
+            Schema::Json(schema) => schema.decode(bytes),
+            Schema::Protobuf(schema) => schema.decode(bytes),
+        }
+    }
+
+    /// The bytes of a JSON value, which follow the schema's id. With JSON Schema they are the original text.
+    ///
+    /// # Errors
+    /// What does not fit, and why.
+    pub fn encode_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaError> {
+        let bytes = self.encode(value)?;
+        Ok(if matches!(self, Schema::Json(_)) { text.trim().as_bytes().to_vec() } else { bytes })
+    }
+
+    /// The bytes of a value, which follow the schema's id.
+    ///
+    /// # Errors
+    /// What does not fit, and why.
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
+        match self {
+            Schema::Avro(avro) => avro.encode(value),
+            Schema::Json(schema) => schema.encode(value),
+            Schema::Protobuf(schema) => schema.encode(value),
+        }
+    }
+
+    /// Why records of another schema cannot be read with this one. Empty: they can.
+    pub fn incompatibilities(&self, writer: &Schema, roles: CompatibilityContext<'_>) -> Vec<Incompatibility> {
+        match (self, writer) {
+            (Schema::Avro(reader), Schema::Avro(writer)) => reader.incompatibilities(writer, roles),
+            (Schema::Json(reader), Schema::Json(writer)) => reader.incompatibilities(writer, roles),
+            (Schema::Protobuf(reader), Schema::Protobuf(writer)) => reader.incompatibilities(writer, roles),
+            _ => {
+                let reason = format!("{} and {} are of different types", roles.reader, roles.writer);
+                vec![Incompatibility { kind: "SCHEMA_TYPE_CHANGED", path: "/".to_owned(), reason }]
+            }
+        }
+    }
+}
+
+/// Why a value does not fit its schema.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SchemaError {
+    /// The names of the enclosing fields, the innermost first.
+    path: Vec<String>,
+    reason: String,
+}
+
+impl SchemaError {
+    fn new(reason: String) -> SchemaError {
+        SchemaError { path: Vec::new(), reason }
+    }
+
+    /// The same error, inside a field or an item of this name.
+    fn in_field(mut self, name: &str) -> SchemaError {
+        self.path.push(name.to_owned());
+        self
+    }
+}
+
+/// `customer.total: a string is no double`
+impl fmt::Display for SchemaError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, name) in self.path.iter().rev().enumerate() {
+            write!(f, "{}{name}", if index > 0 { "." } else { "" })?;
+        }
+        write!(f, "{}{}", if self.path.is_empty() { "" } else { ": " }, self.reason)
+    }
+}
+
+/// The names of two compared schemas in messages: `the new schema`, `version 2`.
+#[derive(Debug, Clone, Copy)]
+pub struct CompatibilityContext<'a> {
+    pub reader: &'a str,
+    /// The schema of the writer.
+    pub writer: &'a str,
+    /// Whether JSON objects are assumed to have only the fields of their schema.
+    pub is_lenient: bool,
+}
+
+/// Why a schema cannot read records of another one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Incompatibility {
+    /// Its type, with the name that tools know.
+    pub kind: &'static str,
+    /// The place in the reader's schema.
+    pub path: String,
+    /// The reason as text.
+    pub reason: String,
+}
+
+impl fmt::Display for Incompatibility {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} at {}: {}", self.kind, self.path, self.reason)
+    }
+}
+
+/// Which older schemas the next one of a subject has to be compatible with.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CompatibilityLevel {
+    /// None
+    None,
+    /// It can read records of the last one.
+    Backward,
+    /// It can read records of all older ones.
+    BackwardTransitive,
+    /// The last one can read its records.
+    Forward,
+    /// All older ones can read its records.
+    ForwardTransitive,
+    /// Both, with the last one.
+    Full,
+    /// Both, with all older ones.
+    FullTransitive,
+}
+
+impl CompatibilityLevel {
+    /// All levels, with their names in the registry.
+    pub const ALL: [(CompatibilityLevel, &str); 7] = [
+        (CompatibilityLevel::None, "NONE"),
+        (CompatibilityLevel::Backward, "BACKWARD"),
+        (CompatibilityLevel::BackwardTransitive, "BACKWARD_TRANSITIVE"),
+        (CompatibilityLevel::Forward, "FORWARD"),
+        (CompatibilityLevel::ForwardTransitive, "FORWARD_TRANSITIVE"),
+        (CompatibilityLevel::Full, "FULL"),
+        (CompatibilityLevel::FullTransitive, "FULL_TRANSITIVE"),
+    ];
+
+    /// Its name in the registry.
+    pub fn name(self) -> &'static str {
+        CompatibilityLevel::ALL.iter().find(|(level, _)| *level == self).expect("all have a name").1
+    }
+
+    /// The level with a name, in upper or lower case.
+    pub fn from_name(name: &str) -> Option<CompatibilityLevel> {
+        CompatibilityLevel::ALL.iter().find(|(_, other)| other.eq_ignore_ascii_case(name)).map(|(level, _)| *level)
+    }
+
+    /// Whether all older versions count, not only the last one.
+    pub fn is_transitive(self) -> bool {
+        matches!(
+            self,
+            CompatibilityLevel::BackwardTransitive
+                | CompatibilityLevel::ForwardTransitive
+                | CompatibilityLevel::FullTransitive
+        )
+    }
+
+    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`CompatibilityContext`].
+    pub fn check(self, new: &Schema, old: &Schema, name: &str, is_lenient: bool) -> Vec<Incompatibility> {
+        const NEW: &str = "the new schema";
+        let backward = || new.incompatibilities(old, CompatibilityContext { reader: NEW, writer: name, is_lenient });
+        let forward = || old.incompatibilities(new, CompatibilityContext { reader: name, writer: NEW, is_lenient });
+        match self {
+            CompatibilityLevel::None => Vec::new(),
+            CompatibilityLevel::Backward | CompatibilityLevel::BackwardTransitive => backward(),
+            CompatibilityLevel::Forward | CompatibilityLevel::ForwardTransitive => forward(),
+            CompatibilityLevel::Full | CompatibilityLevel::FullTransitive => [backward(), forward()].concat(),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The records of `_schemas`, in the format of Confluent's registry: either registry can use the topic of the other.
+
+use super::super::{Json, SchemaKind, SchemaReference, SchemaSource};
+use super::state::{SchemaVersion, registry_error};
+
+/// The key of a record in `_schemas`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RegistryKey {
+    /// A version of a subject.
+    Schema(String, i32),
+    /// The settings of a subject, or of all (an empty name).
+    Config(String),
+    /// The mode of a subject, or of all (an empty name).
+    Mode(String),
+    /// Versions of a subject that are marked as deleted.
+    DeleteSubject(String),
+    /// Nothing: it only has an offset.
+    Noop,
+}
+
+/// A record to write.
+#[derive(Debug, Clone, PartialEq)]
+pub struct RegistryRecord {
+    pub key: RegistryKey,
+    /// The new value; `None`: a tombstone.
+    pub value: Option<Json>,
+}
+
+/// A field of an object.
+pub(super) fn json_field(name: &str, value: impl Into<Json>) -> (String, Json) {
+    (name.to_owned(), value.into())
+}
+
+impl RegistryKey {
+    /// Reads a key. `None`: this registry does not know its type.
+    pub fn parse(bytes: &[u8]) -> Option<RegistryKey> {
+        let json = Json::parse(std::str::from_utf8(bytes).ok()?).ok()?;
+        let subject = json.get_str("subject").unwrap_or_default().to_owned();
+        Some(match json.get_str("keytype")? {
+            "SCHEMA" => RegistryKey::Schema(subject, i32::try_from(json.get("version")?.as_i64()?).ok()?),
+            "CONFIG" => RegistryKey::Config(subject),
+            "MODE" => RegistryKey::Mode(subject),
+            "DELETE_SUBJECT" => RegistryKey::DeleteSubject(subject),
+            "NOOP" => RegistryKey::Noop,
+            _ => return None,
+        })
+    }
+
+    /// The key's text.
+    pub fn serialize(&self) -> String {
+        let (kind, subject, version, magic) = match self {
+            RegistryKey::Schema(subject, version) => ("SCHEMA", subject.as_str(), Some(*version), 1),
+            RegistryKey::Config(subject) => ("CONFIG", subject.as_str(), None, 0),
+            RegistryKey::Mode(subject) => ("MODE", subject.as_str(), None, 0),
+            RegistryKey::DeleteSubject(subject) => ("DELETE_SUBJECT", subject.as_str(), None, 0),
+            RegistryKey::Noop => ("NOOP", "", None, 0),
+        };
+        let mut fields = vec![json_field("keytype", kind)];
+        fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
+        fields.extend(version.map(|version| json_field("version", version)));
+        fields.push(json_field("magic", magic));
+        Json::Object(fields).to_string()
+    }
+}
+
+fn parse_references(json: &Json) -> Option<Vec<SchemaReference>> {
+    let read = |json: &Json| {
+        let version = i32::try_from(json.get("version")?.as_i64()?).ok()?;
+        Some(SchemaReference {
+            name: json.get_str("name")?.to_owned(),
+            subject: json.get_str("subject")?.to_owned(),
+            version,
+        })
+    };
+    json.get("references").map_or(&[][..], Json::items).iter().map(read).collect()
+}
+
+impl SchemaSource {
+    /// Reads the fields of a schema from a record or a response.
+    ///
+    /// # Errors
+    /// If there is none, or its language is unknown.
+    pub(crate) fn from_json(json: &Json) -> Result<SchemaSource, super::RegistryError> {
+        SchemaSource::from_partial_json(json).and_then(|text| {
+            if text.schema.is_empty() { Err(registry_error(42201, "there is no schema in it")) } else { Ok(text) }
+        })
+    }
+
+    /// The same for a request, which may omit the schema to keep the last one: then it is empty.
+    pub(super) fn from_partial_json(json: &Json) -> Result<SchemaSource, super::RegistryError> {
+        let name = json.get_str("schemaType").unwrap_or(SchemaKind::Avro.name());
+        let kind = SchemaKind::from_name(name)
+            .ok_or_else(|| registry_error(42201, format!("there are no schemas of type {name}")))?;
+        // Editors on Windows add a byte-order mark.
+        let schema = json.get_str("schema").unwrap_or_default().trim_start_matches('\u{feff}');
+        let schema = if schema.trim().is_empty() { String::new() } else { schema.to_owned() };
+        let wrong = || registry_error(42201, "a reference has a name, a subject and a version");
+        let references = parse_references(json).ok_or_else(wrong)?;
+        let optional = |name| json.get(name).filter(|json| **json != Json::Null).cloned();
+        Ok(SchemaSource { kind, schema, references, metadata: optional("metadata"), rule_set: optional("ruleSet") })
+    }
+
+    /// The same fields as JSON. Avro is the default type.
+    pub fn json_fields(&self) -> Vec<(String, Json)> {
+        let mut fields = Vec::new();
+        if self.kind != SchemaKind::Avro {
+            fields.push(json_field("schemaType", self.kind.name()));
+        }
+        if !self.references.is_empty() {
+            let write = |reference: &SchemaReference| {
+                Json::object([
+                    ("name", reference.name.as_str().into()),
+                    ("subject", reference.subject.as_str().into()),
+                    ("version", reference.version.into()),
+                ])
+            };
+            fields.push(json_field("references", Json::List(self.references.iter().map(write).collect())));
+        }
+        fields.extend(self.metadata.clone().map(|metadata| json_field("metadata", metadata)));
+        fields.extend(self.rule_set.clone().map(|rules| json_field("ruleSet", rules)));
+        fields.push(json_field("schema", self.schema.as_str()));
+        fields
+    }
+}
+
+impl SchemaVersion {
+    /// Reads a version from a record.
+    pub(super) fn from_json(json: &Json) -> Option<SchemaVersion> {
+        let id = i32::try_from(json.get("id")?.as_i64()?).ok()?;
+        let is_deleted = json.get("deleted") == Some(&Json::Bool(true));
+        Some(SchemaVersion { id, source: SchemaSource::from_json(json).ok()?.into(), is_deleted })
+    }
+
+    /// The record of a subject's version.
+    pub(super) fn to_record(&self, subject: &str, version: i32) -> RegistryRecord {
+        let mut fields = vec![json_field("subject", subject), json_field("version", version)];
+        fields.push(json_field("id", self.id));
+        fields.extend(self.source.json_fields());
+        fields.push(json_field("deleted", self.is_deleted));
+        RegistryRecord { key: RegistryKey::Schema(subject.to_owned(), version), value: Some(Json::Object(fields)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_match_confluents_format() {
+        for (key, written) in [
+            (
+                RegistryKey::Schema("a-value".to_owned(), 3),
+                r#"{"keytype":"SCHEMA","subject":"a-value","version":3,"magic":1}"#,
+            ),
+            (RegistryKey::Config(String::new()), r#"{"keytype":"CONFIG","magic":0}"#),
+            (RegistryKey::Config("a".to_owned()), r#"{"keytype":"CONFIG","subject":"a","magic":0}"#),
+            (RegistryKey::Mode("a".to_owned()), r#"{"keytype":"MODE","subject":"a","magic":0}"#),
+            (RegistryKey::DeleteSubject("a".to_owned()), r#"{"keytype":"DELETE_SUBJECT","subject":"a","magic":0}"#),
+            (RegistryKey::Noop, r#"{"keytype":"NOOP","magic":0}"#),
+        ] {
+            assert_eq!(key.serialize(), written);
+            assert_eq!(RegistryKey::parse(written.as_bytes()), Some(key));
+        }
+        assert_eq!(RegistryKey::parse(br#"{"keytype":"CONTEXT","context":".a","magic":0}"#), None);
+        assert_eq!(
+            RegistryKey::parse(br#"{"keytype":"CONFIG","subject":null,"magic":0}"#),
+            Some(RegistryKey::Config(String::new()))
+        );
+    }
+}

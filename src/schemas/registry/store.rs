@@ -1,0 +1,205 @@
+//! The thread that reads and writes `_schemas` as a Kafka client.
+//!
+//! Invariant: it ends when its value is dropped, whatever the state of the cluster is.
+
+use super::super::Json;
+use super::{RegistryKey, RegistryRecord, SCHEMAS_TOPIC, SharedState};
+use bytes::Bytes;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_admin::Transport;
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_admin::wall_ms;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
+use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use std::collections::VecDeque;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc as channel};
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// Our `client.id`.
+const CLIENT_ID: &str = "kafkarium-schemas";
+/// How long one step may wait.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Pause before the topic is created again.
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// The delivery timeout of a record, in milliseconds: shorter than that of the caller.
+const DELIVERY_TIMEOUT_MS: u64 = 12_000;
+
+/// Records to be written together.
+pub(super) struct WriteRequest {
+    pub(super) entries: Vec<RegistryRecord>,
+    /// Gets the offset of the last one, or why they may not be written.
+    pub(super) done: channel::Sender<Result<i64, String>>,
+}
+
+/// The thread that writes to `_schemas` and reads it back.
+pub(super) struct StoreThread {
+    /// Dropped to end the thread.
+    requests: Option<mpsc::UnboundedSender<WriteRequest>>,
+    is_stopped: Arc<AtomicBool>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl StoreThread {
+    pub(super) fn start(servers: &str, replicas: i16, shared: Arc<SharedState>) -> io::Result<StoreThread> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let (requests, receiver) = mpsc::unbounded_channel();
+        let is_stopped = Arc::new(AtomicBool::new(false));
+        let (servers, ending) = (servers.to_owned(), Arc::clone(&is_stopped));
+        let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
+            while !ending.load(Ordering::Acquire) {
+                match create_topic(&servers, replicas) {
+                    Ok(()) => return runtime.block_on(run(&servers, &shared, receiver)),
+                    Err(reason) => shared.lock().error = Some(reason),
+                }
+                std::thread::park_timeout(RETRY_BACKOFF);
+            }
+        })?;
+        Ok(StoreThread { requests: Some(requests), is_stopped, thread: Some(thread) })
+    }
+
+    pub(super) fn submit(&self, request: WriteRequest) {
+        // If the thread has ended, `done` is dropped.
+        let _ = self.requests.as_ref().expect("there until it is dropped").send(request);
+    }
+}
+
+impl Drop for StoreThread {
+    fn drop(&mut self) {
+        self.is_stopped.store(true, Ordering::Release);
+        drop(self.requests.take());
+        if let Some(thread) = self.thread.take() {
+            thread.thread().unpark();
+            let _ = thread.join();
+        }
+    }
+}
+
+/// Creates the topic if it does not exist.
+fn create_topic(servers: &str, replicas: i16) -> Result<(), String> {
+    let mut remote = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+    let compacts = CreatableTopicConfig::default()
+        .with_name(StrBytes::from_static_str("cleanup.policy"))
+        .with_value(Some(StrBytes::from_static_str("compact")));
+    let topic = CreatableTopic::default()
+        .with_name(TopicName(StrBytes::from_static_str(SCHEMAS_TOPIC)))
+        .with_num_partitions(1)
+        .with_replication_factor(replicas)
+        .with_configs(vec![compacts]);
+    let request = CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(5_000);
+    let Response::CreateTopics(response) = remote.send(RequestTarget::Any, Request::CreateTopics(request))? else {
+        return Err("the answer to CreateTopics is of another kind".to_owned());
+    };
+    match response.topics.first().map(|topic| ErrorCode::from_code(topic.error_code)) {
+        Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => Ok(()),
+        error => Err(format!("{SCHEMAS_TOPIC} cannot be made: {}", error.unwrap_or(ErrorCode::UnknownServerError))),
+    }
+}
+
+pub(super) fn cluster_id(servers: &str) -> Result<String, String> {
+    let mut remote = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
+    let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
+    match remote.send(RequestTarget::Any, Request::Metadata(nothing))? {
+        Response::Metadata(response) => Ok(response.cluster_id.map(|id| id.to_string()).unwrap_or_default()),
+        _ => Err("the answer to Metadata is of another kind".to_owned()),
+    }
+}
+
+/// A write request whose records are in flight.
+struct PendingWrite {
+    request: WriteRequest,
+    /// The records that are not acknowledged yet.
+    unacked: Vec<u64>,
+    last_offset: i64,
+    failure: Option<String>,
+}
+
+/// Reads and writes until all senders of write requests are dropped.
+async fn run(servers: &str, shared: &SharedState, mut requests: mpsc::UnboundedReceiver<WriteRequest>) {
+    let reading = ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
+    let mut reader = ClientDriver::new(Consumer::new(&[SCHEMAS_TOPIC.to_owned()], reading), servers, CLIENT_ID);
+    let writing = ProducerOptions {
+        delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
+        creates_topics: false,
+        ..ProducerOptions::default()
+    };
+    let mut writer = ClientDriver::new(Producer::new(writing), servers, CLIENT_ID);
+    let mut in_flight: VecDeque<PendingWrite> = VecDeque::new();
+    loop {
+        tokio::select! {
+            request = requests.recv() => match request {
+                Some(request) => in_flight.push_back(start_write(request, &mut writer)),
+                None => return,
+            },
+            () = writer.step(POLL_TIMEOUT), if !in_flight.is_empty() => {
+                for delivery in writer.client.take_deliveries() {
+                    on_delivery(&mut in_flight, delivery.record, delivery.outcome.map_err(|reason| reason.to_string()));
+                }
+            }
+            () = reader.step(POLL_TIMEOUT) => apply_records(&mut reader, shared),
+        }
+    }
+}
+
+fn start_write(request: WriteRequest, writer: &mut ClientDriver<Producer>) -> PendingWrite {
+    let now_ms = writer.now_ms();
+    let record = |entry: &RegistryRecord| ProducerRecord {
+        topic: SCHEMAS_TOPIC.to_owned(),
+        partition: Some(0),
+        key: Some(Bytes::from(entry.key.serialize())),
+        value: entry.value.as_ref().map(|value| Bytes::from(value.to_string())),
+        headers: Vec::new(),
+        timestamp_ms: wall_ms(),
+    };
+    let unacked = request.entries.iter().map(|entry| writer.client.send(now_ms, record(entry))).collect();
+    PendingWrite { request, unacked, last_offset: -1, failure: None }
+}
+
+/// Notes the result of a record.
+fn on_delivery(in_flight: &mut VecDeque<PendingWrite>, record: u64, outcome: Result<i64, String>) {
+    let Some(index) = in_flight.iter().position(|writing| writing.unacked.contains(&record)) else { return };
+    let writing = &mut in_flight[index];
+    writing.unacked.retain(|left| *left != record);
+    match outcome {
+        Ok(offset) => writing.last_offset = writing.last_offset.max(offset),
+        Err(reason) => writing.failure = Some(reason),
+    }
+    if writing.unacked.is_empty()
+        && let Some(PendingWrite { request, last_offset, failure, .. }) = in_flight.remove(index)
+    {
+        // The caller may have stopped waiting.
+        let _ = request.done.send(failure.map_or(Ok(last_offset), Err));
+    }
+}
+
+/// Applies new records.
+fn apply_records(reader: &mut ClientDriver<Consumer>, shared: &SharedState) {
+    let records = reader.client.take_records();
+    let error = reader.client.take_errors().into_iter().next().or_else(|| reader.last_failure().map(str::to_owned));
+    let mut replayed = shared.lock();
+    for record in records {
+        let record = record.record;
+        replayed.next_offset = record.offset + 1;
+        let Some(key) = record.key.as_deref().and_then(RegistryKey::parse) else { continue };
+        let value = record.value.as_deref().map(|value| std::str::from_utf8(value).map(Json::parse));
+        match value {
+            None => replayed.state.apply(key, None),
+            Some(Ok(Ok(value))) => replayed.state.apply(key, Some(&value)),
+            // No registry wrote this record.
+            Some(_) => {}
+        }
+    }
+    replayed.error = error;
+    replayed.is_caught_up |= reader.client.is_at_end();
+    drop(replayed);
+    shared.changed.notify_all();
+}

@@ -1,0 +1,267 @@
+//! The decisions of a registry, read back from the records that it writes.
+
+use super::*;
+use crate::{Json, SchemaSource};
+
+const ID: &str = r#"{"name":"id","type":"long"}"#;
+const NOTE: &str = r#"{"name":"note","type":"string"}"#;
+const NOTE_OR_NONE: &str = r#"{"name":"note","type":"string","default":""}"#;
+
+fn order(fields: &[&str]) -> Json {
+    let schema = format!(r#"{{"type":"record","name":"Order","fields":[{}]}}"#, fields.join(","));
+    Json::object([("schema", schema.into())])
+}
+
+/// Writes and reads back a change, as another registry on the same topic would.
+fn apply_update<T>(state: &mut RegistryState, change: Result<RegistryUpdate<T>, RegistryError>) -> Result<T, u32> {
+    let change = change.map_err(|error| error.code)?;
+    for entry in &change.records {
+        let value = entry.value.as_ref().map(ToString::to_string);
+        let key = RegistryKey::parse(entry.key.serialize().as_bytes()).expect("a key");
+        state.apply(key, value.map(|value| Json::parse(&value).expect("JSON")).as_ref());
+    }
+    Ok(change.response)
+}
+
+fn register(state: &mut RegistryState, subject: &str, body: &Json) -> Result<(i32, i32), u32> {
+    let options = RegisterRequest::from_json(body, false).map_err(|error| error.code)?;
+    let change = state.register(subject, options);
+    apply_update(state, change).map(|(version, it)| (version, it.id))
+}
+
+fn set_compatibility(state: &mut RegistryState, subject: &str, level: &str) {
+    let compatibility = crate::CompatibilityLevel::from_name(level);
+    assert!(compatibility.is_some(), "{level}");
+    let change = Ok(state.set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() }));
+    apply_update(state, change).expect("it is set");
+}
+
+#[test]
+fn the_same_schema_has_one_id_and_one_version_per_subject() {
+    let state = &mut RegistryState::default();
+    assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)));
+    assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)), "again");
+    assert_eq!(register(state, "b", &order(&[ID])), Ok((1, 1)), "elsewhere");
+    assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((2, 2)));
+    assert_eq!(state.versions_of(1, false).collect::<Vec<_>>(), [("a", 1), ("b", 1)]);
+    assert_eq!(state.version("a", None, false).map(|(version, it)| (version, it.id)), Ok((2, 2)));
+}
+
+#[test]
+fn each_compatibility_level_accepts_the_right_schemas() {
+    // After a schema with only an id, and one with an optional note: the result of each level for three next ones.
+    let (with_note, without) = (order(&[ID, NOTE]), order(&[ID]));
+    let other = order(&[r#"{"name":"number","type":"long"}"#]);
+    for (level, verdicts) in [
+        ("NONE", [true, true, true]),
+        ("BACKWARD", [true, true, false]),
+        ("BACKWARD_TRANSITIVE", [false, true, false]),
+        ("FORWARD", [true, true, false]),
+        ("FORWARD_TRANSITIVE", [true, true, false]),
+        ("FULL", [true, true, false]),
+        ("FULL_TRANSITIVE", [false, true, false]),
+    ] {
+        for (next, may) in [&with_note, &without, &other].into_iter().zip(verdicts) {
+            let state = &mut RegistryState::default();
+            set_compatibility(state, "", "NONE");
+            register(state, "a", &without).expect("the first");
+            register(state, "a", &order(&[ID, NOTE_OR_NONE])).expect("the second");
+            set_compatibility(state, "a", level);
+            // An identical schema is not a new version.
+            let found = match next == &without {
+                true => state
+                    .check_compatibility("a", &state.parse(&mut request(next).source, false).expect("parsed"), None)
+                    .expect("told")
+                    .is_empty(),
+                false => register(state, "a", next) != Err(40901),
+            };
+            assert_eq!(found, may, "{level}: {next}");
+        }
+    }
+}
+
+fn request(body: &Json) -> RegisterRequest {
+    RegisterRequest::from_json(body, false).expect("a wish")
+}
+
+#[test]
+fn a_permanent_delete_follows_a_soft_delete() {
+    let state = &mut RegistryState::default();
+    register(state, "a", &order(&[ID])).expect("the first");
+    register(state, "a", &order(&[ID, NOTE_OR_NONE])).expect("the second");
+    let delete = |state: &mut RegistryState, version, is_final| {
+        let change = state.delete_version("a", version, is_final);
+        apply_update(state, change)
+    };
+    assert_eq!(delete(state, Some(1), true), Err(40407));
+    assert_eq!(delete(state, Some(1), false), Ok(1));
+    assert_eq!(delete(state, Some(1), false), Err(40406));
+    assert_eq!(state.version("a", Some(1), false).map(|_| ()).map_err(|error| error.code), Err(40402));
+    assert!(state.schema(1).is_ok() && state.version("a", Some(1), true).is_ok(), "records with it may be there");
+    assert_eq!(delete(state, Some(1), true), Ok(1));
+    assert!(state.schema(1).is_err());
+    let delete = |state: &mut RegistryState, is_final| {
+        let change = state.delete_subject("a", is_final);
+        apply_update(state, change)
+    };
+    assert_eq!(delete(state, true), Err(40405));
+    assert_eq!(delete(state, false), Ok(vec![2]));
+    assert_eq!(delete(state, false), Err(40404));
+    assert_eq!(state.subjects("", DeletedFilter::Exclude).count(), 0);
+    assert_eq!(state.subjects("", DeletedFilter::Only).collect::<Vec<_>>(), ["a"]);
+    // A schema that is registered again keeps its id, and gets a new version.
+    assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((3, 2)));
+    assert_eq!(state.versions("a", DeletedFilter::Include).map(|versions| versions.len()), Ok(1));
+    assert_eq!(delete(state, false), Ok(vec![3]));
+    assert_eq!(delete(state, true), Ok(vec![3]));
+    assert_eq!(delete(state, true), Err(40401));
+    assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 3)), "numbers are not given twice");
+}
+
+#[test]
+fn a_referenced_schema_cannot_be_deleted() {
+    let state = &mut RegistryState::default();
+    let customer = Json::object([("schema", r#"{"type":"record","name":"Customer","fields":[]}"#.into())]);
+    register(state, "customer", &customer).expect("it stands alone");
+    let reference = |version: i32| {
+        let reference =
+            Json::object([("name", "Customer".into()), ("subject", "customer".into()), ("version", version.into())]);
+        let schema = r#"{"type":"record","name":"Order","fields":[{"name":"by","type":"Customer"}]}"#;
+        Json::object([("schema", schema.into()), ("references", Json::List(vec![reference]))])
+    };
+    assert_eq!(register(state, "order", &reference(2)), Err(42201), "there is no such version");
+    assert_eq!(register(state, "order", &reference(1)), Ok((1, 2)));
+    assert_eq!(state.referrers("customer", 1, false), [2]);
+    assert_eq!(state.delete_version("customer", Some(1), false).map(|_| ()).map_err(|error| error.code), Err(42206));
+    assert_eq!(state.delete_subject("customer", false).map(|_| ()).map_err(|error| error.code), Err(42206));
+    let change = state.delete_subject("order", false);
+    apply_update(state, change).expect("nobody needs it");
+    assert!(state.delete_subject("customer", false).is_ok());
+}
+
+#[test]
+fn each_error_has_its_code() {
+    let state = &mut RegistryState::default();
+    register(state, "a", &order(&[ID])).expect("the first");
+    let text = |schema: &str| Json::object([("schema", schema.into())]);
+    assert_eq!(register(state, "a", &text("{")), Err(42201));
+    assert_eq!(register(state, "b", &text("")), Err(42201), "there is no last one");
+    assert_eq!(
+        register(state, "a", &Json::object([("schema", "\"int\"".into()), ("schemaType", "XML".into())])),
+        Err(42201)
+    );
+    assert_eq!(register(state, "a", &order(&[ID, NOTE])), Err(40901));
+    assert_eq!(state.versions("b", DeletedFilter::Exclude).map(|_| ()).map_err(|error| error.code), Err(40401));
+    assert_eq!(state.version("a", Some(7), false).map(|_| ()).map_err(|error| error.code), Err(40402));
+    assert_eq!(state.schema(7).map(|_| ()).map_err(|error| error.code), Err(40403));
+}
+
+#[test]
+fn imported_schemas_keep_their_ids() {
+    let state = &mut RegistryState::default();
+    let from_elsewhere = |id: i32| {
+        let Json::Object(mut fields) = order(&[ID]) else { panic!("an object") };
+        fields.extend([("id".to_owned(), id.into()), ("version".to_owned(), 5.into())]);
+        Json::Object(fields)
+    };
+    assert_eq!(register(state, "a", &from_elsewhere(70)), Err(42205));
+    let change = state.set_mode("", "IMPORT", false);
+    assert_eq!(apply_update(state, change), Ok(RegistryMode::Import));
+    assert_eq!(register(state, "a", &from_elsewhere(70)), Ok((5, 70)));
+    let change = state.set_mode("", "READONLY", false);
+    assert_eq!(apply_update(state, change), Ok(RegistryMode::ReadOnly));
+    assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Err(42205));
+    let change = state.delete_mode("");
+    assert_eq!(apply_update(state, change), Ok(RegistryMode::ReadOnly));
+    assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((6, 71)));
+}
+
+fn typed_body(kind: &str, schema: &str) -> Json {
+    Json::object([("schemaType", kind.into()), ("schema", schema.into())])
+}
+
+fn with_fields(body: Json, more: &[(&str, Json)]) -> Json {
+    let more = more.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
+    Json::Object(body.fields().iter().cloned().chain(more).collect())
+}
+
+#[test]
+fn a_schema_comes_back_as_it_was_registered_and_is_one_whatever_its_comments_are() {
+    let state = &mut RegistryState::default();
+    let long = "// What is sold.\nsyntax = \"proto3\";\n\nmessage Sale {\n    string city = 1; // where\n}\n";
+    let short = "syntax=\"proto3\";message Sale{string city=1;}";
+    assert_eq!(register(state, "a", &typed_body("PROTOBUF", long)), Ok((1, 1)));
+    assert_eq!(register(state, "a", &typed_body("PROTOBUF", short)), Ok((1, 1)));
+    assert_eq!(register(state, "b", &typed_body("PROTOBUF", short)), Ok((1, 1)), "the same number elsewhere");
+    assert_eq!(state.schema(1).map(|text| text.schema.as_str()), Ok(long));
+    let options = "syntax = \"proto3\"; package meta; import \"google/protobuf/descriptor.proto\"; extend google.protobuf.FieldOptions { \
+        string purpose = 50001; }";
+    assert_eq!(register(state, "meta", &typed_body("PROTOBUF", options)), Ok((1, 2)));
+    let reference = |version: i32| {
+        Json::list([Json::object([
+            ("name", "meta.proto".into()),
+            ("subject", "meta".into()),
+            ("version", version.into()),
+        ])])
+    };
+    let user =
+        "syntax = \"proto3\"; import \"meta.proto\"; message Sale { string city = 1 [(meta.purpose) = \"where\"]; }";
+    let sale = |version| with_fields(typed_body("PROTOBUF", user), &[("references", reference(version))]);
+    assert_eq!(register(state, "c", &sale(-1)), Ok((1, 3)), "the last version");
+    assert_eq!(register(state, "c", &sale(1)), Ok((1, 3)), "which is this one");
+    assert_eq!(state.referrers("meta", 1, false), [3]);
+}
+
+#[test]
+fn a_schema_with_references_is_found_with_them_in_it() {
+    let state = &mut RegistryState::default();
+    let city = r#"{"type":"record","name":"City","namespace":"shop","fields":[{"name":"name","type":"string"}]}"#;
+    register(state, "city", &typed_body("AVRO", city)).expect("it stands alone");
+    let order = |kind: &str| {
+        typed_body(
+            "AVRO",
+            &format!(
+                r#"{{"type":"record","name":"shop.Order","fields":[{{"name":"to","type":{kind}}},{{"name":"from","type":["null","shop.City"]}}]}}"#
+            ),
+        )
+    };
+    let references =
+        Json::list([Json::object([("name", "shop.City".into()), ("subject", "city".into()), ("version", 1.into())])]);
+    assert_eq!(register(state, "order", &with_fields(order("\"City\""), &[("references", references)])), Ok((1, 2)));
+    assert_eq!(register(state, "order", &order(city)), Ok((1, 2)));
+    let mut text = SchemaSource::from_json(&order(city)).expect("a schema");
+    state.parse(&mut text, false).expect("parsed");
+    assert_eq!(state.find_version("order", &text, false).map(|(version, _)| version), Some(1));
+}
+
+#[test]
+fn metadata_and_rules_stay_until_others_come() {
+    let state = &mut RegistryState::default();
+    let metadata = |owner: &str| ("metadata", Json::object([("properties", Json::object([("owner", owner.into())]))]));
+    let rules = ("ruleSet", Json::object([("domainRules", Json::List(Vec::new()))]));
+    register(state, "a", &with_fields(order(&[ID]), &[metadata("shop"), rules.clone()])).expect("the first");
+    assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)), "it has those of the first");
+    assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((2, 2)));
+    let text = &state.version("a", None, false).expect("the last").1.source;
+    assert_eq!((text.metadata.as_ref(), text.rule_set.as_ref()), (Some(&metadata("shop").1), Some(&rules.1)));
+    // The schema itself can be omitted, too.
+    assert_eq!(register(state, "a", &Json::object([metadata("billing")])), Ok((3, 3)));
+    let found = |owner| state.version_with_metadata("a", &[("owner", owner)], false).map(|(version, _)| version);
+    assert_eq!((found("shop"), found("billing")), (Ok(2), Ok(3)));
+    assert_eq!(found("nobody").map_err(|error| error.code), Err(40403));
+}
+
+#[test]
+fn a_new_schema_has_right_defaults() {
+    let state = &mut RegistryState::default();
+    let wrong = order(&[r#"{"name":"id","type":"long","default":"none"}"#]);
+    assert_eq!(register(state, "a", &wrong), Err(42201));
+    // A schema that another registry has accepted stays.
+    let change = state.set_mode("", "IMPORT", false);
+    apply_update(state, change).expect("it is empty");
+    let imported = with_fields(wrong.clone(), &[("id", 7.into())]);
+    assert_eq!(register(state, "a", &imported), Ok((1, 7)));
+    let change = state.set_mode("", "READWRITE", false);
+    apply_update(state, change).expect("set");
+    assert_eq!(register(state, "a", &wrong), Ok((1, 7)));
+}

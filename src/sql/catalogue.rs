@@ -1,0 +1,162 @@
+//! Finds the tables of a query: topics, CSV files, or tables about the cluster ([`system_tables`](super::system_tables)). SQLite reports
+//! unknown names one by one.
+//!
+//! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
+//! together.
+
+use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
+use rusqlite::vtab::escape_double_quote;
+use rusqlite::{Connection, Error};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+/// How similar two names are at least if one is taken for a typo of the other.
+const TYPO_SIMILARITY_MIN: f64 = 0.75;
+
+/// The prefix of SQLite's error message for an unknown table.
+const NO_SUCH_TABLE: &str = "no such table: ";
+
+/// Resolves the table names of a query, and creates the tables on first use.
+pub(super) struct Catalogue {
+    remote: TcpTransport,
+    shared: Arc<SessionShared>,
+    /// Topics of the cluster, once they were requested.
+    topics: Option<BTreeMap<String, TopicInfo>>,
+    /// Topics that are tables by now.
+    tables: BTreeSet<String>,
+    /// A statement has run since their ends were requested.
+    is_stale: bool,
+}
+
+/// SQLite's own message for an error.
+pub(super) fn error_message(error: &Error) -> String {
+    match error {
+        Error::SqliteFailure(_, Some(message)) => message.clone(),
+        Error::SqlInputError { msg, .. } => msg.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// Quotes a name as an SQL identifier.
+pub(super) fn quote_identifier(name: &str) -> String {
+    format!("\"{}\"", escape_double_quote(name))
+}
+
+impl Catalogue {
+    pub fn new(remote: TcpTransport, shared: Arc<SessionShared>) -> Catalogue {
+        Catalogue { remote, shared, topics: None, tables: BTreeSet::new(), is_stale: false }
+    }
+
+    /// The topics of the cluster.
+    ///
+    /// # Errors
+    /// If no broker returns them.
+    pub fn topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
+        if self.topics.is_none() {
+            self.topics = Some(topic_copy::describe_cluster(&mut self.remote).map_err(QueryError::Unreachable)?.topics);
+        }
+        Ok(self.topics.as_ref().expect("just asked"))
+    }
+
+    /// Topics that are tables by now.
+    pub fn tables(&self) -> &BTreeSet<String> {
+        &self.tables
+    }
+
+    /// The connection for requests.
+    pub fn remote(&mut self) -> &mut TcpTransport {
+        &mut self.remote
+    }
+
+    /// Adds the missing table of a statement that could not be prepared. Any other error is returned.
+    ///
+    /// # Errors
+    /// What is wrong with the statement, with a solution if there is one.
+    pub fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+        let message = error_message(error);
+        let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
+            return Err(self.add_hint(sql, message.clone()).into());
+        };
+        if system_tables::is_system_table(name) {
+            self.topics()?;
+            return system_vtab::add_table(db, name).map_err(QueryError::from);
+        }
+        let is_file = Path::new(name).is_file();
+        if !is_file && self.topics()?.contains_key(name) {
+            return self.add_topic(db, sql, name);
+        }
+        if is_file {
+            return csv_table::load(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
+        }
+        let known = self.topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
+        let nearest =
+            known.map(|known| (strsim::jaro_winkler(name, &known), known)).max_by(|(a, _), (b, _)| a.total_cmp(b));
+        let nearest = nearest.filter(|(likeness, _)| *likeness > TYPO_SIMILARITY_MIN);
+        let hint = nearest.map(|(_, nearest)| format!(": did you mean {nearest}?")).unwrap_or_default();
+        let kind = if name.ends_with(".csv") || name.ends_with(".tsv") { "file" } else { "topic" };
+        Err(format!("there is no {kind} {name}{hint}").into())
+    }
+
+    fn add_topic(&mut self, db: &Connection, sql: &str, name: &str) -> Result<(), QueryError> {
+        if self.tables.contains(name) {
+            // It is a table already: the statement has named it in parts.
+            return Err(format!("put a name with dots in double quotes: {}", quote_identifier(name)).into());
+        }
+        let is_same =
+            |other: &&String| *other != name && other.eq_ignore_ascii_case(name) && sql.contains(other.as_str());
+        if let Some(other) = self.topics()?.keys().find(is_same) {
+            return Err(format!("SQLite takes {name} and {other} for one name: ask for one at a time").into());
+        }
+        self.tables.insert(name.to_owned());
+        self.fetch_offsets(&[name.to_owned()])?;
+        db.execute_batch(&format!("create virtual table temp.{} using topic", quote_identifier(name)))?;
+        Ok(())
+    }
+
+    /// Requests the ends of all tables for another statement, unless that was just done.
+    ///
+    /// # Errors
+    /// If a leader does not return them.
+    pub fn refresh_offsets(&mut self) -> Result<(), String> {
+        let names: Vec<String> = self.tables.iter().cloned().collect();
+        let is_stale = std::mem::replace(&mut self.is_stale, true);
+        if names.is_empty() || !is_stale { Ok(()) } else { self.fetch_offsets(&names) }
+    }
+
+    fn fetch_offsets(&mut self, names: &[String]) -> Result<(), String> {
+        let first = topic_copy::list_offsets(names, OffsetSpec::Earliest, &mut self.remote)?;
+        let ends = topic_copy::list_offsets(names, OffsetSpec::LastStable, &mut self.remote)?;
+        self.shared.set_ends(ends.into_iter().map(|(at, end)| {
+            let first = first.get(&at).copied().unwrap_or(0);
+            (at, (first, end))
+        }));
+        Ok(())
+    }
+
+    /// The error for a missing column, with the JSON field that may be meant.
+    fn add_field_hint(&self, message: String) -> String {
+        let Some(name) = message.strip_prefix("no such column: ").filter(|_| !self.tables.is_empty()) else {
+            return message;
+        };
+        let (table, field) = name.rsplit_once('.').unwrap_or(("", name));
+        let before = if ["", "value", "key", "headers"].contains(&table) { String::new() } else { format!("{table}.") };
+        format!("{message}: a field of a record's JSON is {before}value->>'{}'", field.replace('\'', "''"))
+    }
+
+    /// An error, with the topic whose name has to be quoted, if there is one.
+    fn add_hint(&mut self, sql: &str, message: String) -> String {
+        let is_plain = |name: &str| name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_');
+        let is_bare = |name: &&String| {
+            let mut places = sql.match_indices(name.as_str());
+            !is_plain(name) && places.any(|(at, _)| !sql[..at].ends_with(['"', '`', '[', '\'']))
+        };
+        let longest = self.topics().ok().and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
+        match longest {
+            Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
+            None => self.add_field_hint(message),
+        }
+    }
+}

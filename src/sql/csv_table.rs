@@ -1,0 +1,343 @@
+//! CSV files as tables, with commas, semicolons or tabs. The first line has the names of the columns.
+//!
+//! Invariant: a cell is a number only if no digit is lost. The code `1E3` and the version `1.10` stay text, and so does
+//! the rest of their column, which is then compared and sorted by value ([`DIGITS_COLLATION`]). An empty cell is null, and
+//! everything else is text, such as `007`.
+//!
+//! If a comma is not the separator, it can be the decimal sign, in a column that has only such numbers.
+//!
+//! Not here: rows (`kafkarium_text`).
+
+use super::catalogue::{error_message, quote_identifier};
+use kafkarium_command::decimal::Decimal;
+use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators, as_utf8, column_name};
+use rusqlite::types::Value;
+use rusqlite::{Connection, ffi, params_from_iter};
+use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::ffi::{CStr, c_int, c_void};
+use std::fs::File;
+use std::path::Path;
+
+/// Compares text that is a number by its value, and before all other text.
+const DIGITS_COLLATION: &CStr = c"digits";
+
+/// What the cells of a column have in common.
+#[derive(Debug, Clone, Copy)]
+struct ColumnStats {
+    /// All of its cells are numbers with a point, or with none.
+    has_points: bool,
+    /// All of its cells are numbers with a comma, or with none.
+    has_commas: bool,
+    /// A comma is surely no sign between thousands.
+    has_decimal_comma: bool,
+    /// Some cells would lose digits as numbers.
+    loses_digits: bool,
+    is_empty: bool,
+}
+
+/// How the cells of a column are converted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ColumnType {
+    /// Each by itself
+    PerCell,
+    /// As numbers whose decimal sign is a comma
+    DecimalComma,
+    /// As digits that stay
+    Digits { is_comma: bool },
+}
+
+impl ColumnStats {
+    const NEW: ColumnStats = ColumnStats {
+        has_points: true,
+        has_commas: true,
+        has_decimal_comma: false,
+        loses_digits: false,
+        is_empty: true,
+    };
+
+    fn observe(&mut self, cell: &str) {
+        if cell.is_empty() {
+            return;
+        }
+        self.is_empty = false;
+        let comma = to_decimal_point(cell);
+        self.has_points &= Decimal::parse(cell).is_some();
+        self.has_commas &= comma.is_some();
+        self.has_decimal_comma |= cell.rsplit_once(',').is_some_and(|(_, digits)| digits.len() != 3);
+        let number = if self.has_points { Some(Cow::Borrowed(cell)) } else { comma.map(Cow::Owned) };
+        self.loses_digits |= number.is_some_and(|number| exact_number(&number).is_none());
+    }
+
+    fn column_type(self, separator: u8) -> ColumnType {
+        let is_comma =
+            !self.has_points && self.has_commas && (separator == b';' || separator == b'\t' && self.has_decimal_comma);
+        match (self.loses_digits, is_comma) {
+            _ if self.is_empty => ColumnType::PerCell,
+            (true, true) => ColumnType::Digits { is_comma },
+            (true, false) if self.has_points => ColumnType::Digits { is_comma },
+            (false, true) => ColumnType::DecimalComma,
+            _ => ColumnType::PerCell,
+        }
+    }
+}
+
+/// `1.234,50` as `1234.50`, if that is a number with a comma or without one.
+fn to_decimal_point(cell: &str) -> Option<String> {
+    let (integer, rest) = cell.split_once(',').map_or((cell, None), |(integer, rest)| (integer, Some(rest)));
+    let mut groups = integer.trim_start_matches('-').split('.');
+    let first = groups.next()?;
+    let has_groups = groups.clone().next().is_some();
+    if has_groups && (first.len() > 3 || groups.any(|group| group.len() != 3)) {
+        return None;
+    }
+    let plain = integer.replace('.', "");
+    let plain = rest.map_or(plain.clone(), |rest| format!("{plain}.{rest}"));
+    Decimal::parse(&plain).filter(|number| !number.text().contains(['e', 'E'])).map(|_| plain)
+}
+
+/// The number of SQLite that is written exactly so.
+fn exact_number(cell: &str) -> Option<Value> {
+    Decimal::parse(cell)?;
+    let integer = cell.parse::<i64>().ok().filter(|number| number.to_string() == cell).map(Value::Integer);
+    let real = || cell.parse::<f64>().ok().filter(|number| format!("{number:?}") == cell).map(Value::Real);
+    integer.or_else(real)
+}
+
+fn cell_value(cell: &str, column_type: ColumnType) -> Value {
+    let number = match column_type {
+        ColumnType::DecimalComma | ColumnType::Digits { is_comma: true } => to_decimal_point(cell).map(Cow::Owned),
+        _ => None,
+    };
+    let number = number.unwrap_or(Cow::Borrowed(cell));
+    match column_type {
+        _ if cell.is_empty() => Value::Null,
+        ColumnType::Digits { .. } => Value::Text(number.into_owned()),
+        _ => exact_number(&number).unwrap_or_else(|| Value::Text(number.into_owned())),
+    }
+}
+
+/// Puts a file into a temporary table.
+///
+/// # Errors
+/// Why it cannot be read, with the line.
+pub(super) fn load(db: &Connection, name: &str, path: &Path) -> Result<(), String> {
+    let open =
+        || CsvRows::open(File::open(path).map_err(|error| error.to_string())?, None, MixedSeparators::UseMostFrequent);
+    let mut rows = open()?;
+    let separator = rows.separator();
+    let (mut titles, mut stats): (Vec<String>, Vec<ColumnStats>) = (Vec::new(), Vec::new());
+    for_each_cell(&mut rows, |position, cell| {
+        if let Some(title) = position.title {
+            titles.push(column_name(title.as_bytes())?.to_owned());
+            stats.push(ColumnStats::NEW);
+            return Ok(());
+        }
+        let nameless = titles.iter().filter(|title| title.is_empty()).count();
+        if !cell.is_empty() && titles[position.column].is_empty() && 2 * nameless > titles.len() {
+            return Err(format!(
+                "`{cell}` has no column name: the first line has to name the columns, without a title before it"
+            ));
+        }
+        stats[position.column].observe(cell);
+        Ok(())
+    })?;
+    if titles.is_empty() {
+        return Err("it is empty, and its first line should have the names of its columns".to_owned());
+    }
+    // Spreadsheets end lines with separators behind which there is nothing.
+    let is_there = |(title, column): (&String, &ColumnStats)| !title.is_empty() || !column.is_empty;
+    let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
+    let column_types: Vec<ColumnType> = stats.into_iter().map(|column| column.column_type(separator)).collect();
+    let declared = titles.iter().zip(&column_types).enumerate().filter(|(position, _)| are_there[*position]).map(
+        |(position, (title, column_types))| {
+            let name = if title.is_empty() {
+                quote_identifier(&format!("column{}", position + 1))
+            } else {
+                quote_identifier(title)
+            };
+            if matches!(column_types, ColumnType::Digits { .. }) { format!("{name} text collate digits") } else { name }
+        },
+    );
+    let declared: Vec<String> = declared.collect();
+    let failed = |error: rusqlite::Error| error_message(&error);
+    register_collation(db).map_err(failed)?;
+    let table = quote_identifier(name);
+    db.execute_batch(&format!("create temp table {table} ({})", declared.join(", "))).map_err(failed)?;
+    let placeholders = vec!["?"; declared.len()].join(", ");
+    let mut insert = db.prepare(&format!("insert into temp.{table} values ({placeholders})")).map_err(failed)?;
+    let mut row: Vec<Value> = Vec::with_capacity(declared.len());
+    for_each_cell(&mut open()?, |position, cell| {
+        if position.title.is_none() && are_there[position.column] {
+            row.push(cell_value(cell, column_types[position.column]));
+            if row.len() == declared.len() {
+                insert.execute(params_from_iter(row.drain(..))).map_err(failed)?;
+            }
+        }
+        Ok(())
+    })
+}
+
+/// A cell's column.
+struct CellPosition<'a> {
+    column: usize,
+    /// The cell, if it is the name of a column.
+    title: Option<&'a str>,
+}
+
+/// Passes on each cell of each row: as many as there are names.
+fn for_each_cell(
+    rows: &mut CsvRows<File>,
+    mut visit: impl FnMut(CellPosition<'_>, &str) -> Result<(), String>,
+) -> Result<(), String> {
+    let (mut row, mut width) = (ByteRecord::new(), 0);
+    while let Some(line) = rows.next(&mut row)? {
+        let is_header = width == 0;
+        if !is_header && row.iter().all(<[u8]>::is_empty) {
+            continue;
+        }
+        width = if is_header { row.len() } else { width };
+        for column in 0..width.max(row.len()) {
+            let with_position = |reason: String| format!("line {line}, column {}: {reason}", column + 1);
+            // Spreadsheets leave empty cells at the end of a row out, and add some.
+            let cell = as_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
+            if column < width {
+                visit(CellPosition { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
+            } else if !cell.is_empty() {
+                return Err(with_position(format!("`{cell}` has no column name in the header")));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn compare_numeric(one: &[u8], other: &[u8]) -> Ordering {
+    let number = |text: &[u8]| std::str::from_utf8(text).ok().and_then(Decimal::parse_lenient);
+    match (number(one), number(other)) {
+        (Some(one), Some(other)) => one.compare(&other),
+        (Some(_), None) => Ordering::Less,
+        (None, Some(_)) => Ordering::Greater,
+        (None, None) => one.cmp(other),
+    }
+}
+
+/// Makes [`DIGITS_COLLATION`] known to a connection.
+fn register_collation(db: &Connection) -> rusqlite::Result<()> {
+    /// Called by SQLite with two texts that are its own for that time.
+    unsafe extern "C" fn compare(
+        _: *mut c_void,
+        one_length: c_int,
+        one: *const c_void,
+        other_length: c_int,
+        other: *const c_void,
+    ) -> c_int {
+        let slice = |text: *const c_void, length: c_int| match usize::try_from(length) {
+            // SAFETY: SQLite gives a text and its length in bytes, and keeps it until this returns.
+            Ok(length @ 1..) => unsafe { std::slice::from_raw_parts(text.cast::<u8>(), length) },
+            _ => &[],
+        };
+        compare_numeric(slice(one, one_length), slice(other, other_length)) as c_int
+    }
+    // SAFETY: the connection is open; the function needs nothing that could be gone before it, and does not panic.
+    let code = unsafe {
+        ffi::sqlite3_create_collation_v2(
+            db.handle(),
+            DIGITS_COLLATION.as_ptr(),
+            ffi::SQLITE_UTF8,
+            std::ptr::null_mut(),
+            Some(compare),
+            None,
+        )
+    };
+    if code == ffi::SQLITE_OK { Ok(()) } else { Err(rusqlite::Error::SqliteFailure(ffi::Error::new(code), None)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Loads a table and answers a question about it.
+    fn query_csv(saved: &[u8], sql: &str) -> Result<String, String> {
+        let db = Connection::open_in_memory().expect("a database");
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("t.csv");
+        std::fs::write(&path, saved).expect("written");
+        load(&db, "t", &path)?;
+        db.query_row(sql, [], |row| row.get(0)).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn however_a_file_is_saved_it_is_the_same_table() {
+        let utf16: Vec<u8> = "\u{feff}city;zip;people\r\nBerlin;007;3700000\r\n\"Zürich, CH\";8001;4.5\r\n"
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect();
+        for saved in [
+            "city,zip,people\nBerlin,007,3700000\n\"Zürich, CH\",8001,4.5\n".as_bytes(),
+            "\u{feff}city;zip;people\r\nBerlin;007;3700000\r\n\"Zürich, CH\";8001;4.5\r\n".as_bytes(),
+            "sep=;\r\ncity;zip;people\r\nBerlin; 007; 3700000\r\n\r\n\"Zürich, CH\" ;8001;4.5;;\r\n".as_bytes(),
+            "city\tzip\tpeople\nBerlin\t007\t3700000\nZürich, CH\t8001\t4,5\n".as_bytes(),
+            &utf16,
+        ] {
+            let sql = "select group_concat(city || typeof(zip) || typeof(people), '|') from t";
+            let expected = Ok("Berlintextinteger|Zürich, CHintegerreal");
+            assert_eq!(query_csv(saved, sql).as_deref(), expected, "{}", String::from_utf8_lossy(saved));
+        }
+    }
+
+    #[test]
+    fn digits_stay_and_count() {
+        let all = "select group_concat(a, ' ') from t";
+        assert_eq!(query_csv(b"a\n1E3\n1.10\n0805\n", all).as_deref(), Ok("1E3 1.10 0805"));
+        let prices = b"a\n10.50\n9.25\n1.10\n";
+        assert_eq!(
+            query_csv(prices, "select group_concat(a, ' ') from (select a from t order by a)").as_deref(),
+            Ok("1.10 9.25 10.50")
+        );
+        assert_eq!(query_csv(prices, "select group_concat(a, ' ') from t where a > 2").as_deref(), Ok("10.50 9.25"));
+        assert_eq!(
+            query_csv(prices, "select max(a) || ' ' || sum(a) || ' ' || count(*) from t where a = 10.5 or a < 1.2")
+                .as_deref(),
+            Ok("10.50 11.6 2")
+        );
+        assert_eq!(query_csv(b"a\nNaN\n1.5\ninf\n", all).as_deref(), Ok("NaN 1.5 inf"));
+        assert_eq!(
+            query_csv(
+                b"a,,b,\n1,x,2,\n",
+                "select a || column2 || b || (select count(*) from pragma_table_info('t')) from t"
+            )
+            .as_deref(),
+            Ok("1x23")
+        );
+        assert_eq!(query_csv(b"a\n1234567890123456789012\n7\n", all).as_deref(), Ok("1234567890123456789012 7"));
+    }
+
+    #[test]
+    fn a_comma_is_a_decimal_sign_where_it_does_not_separate() {
+        let sum = "select cast(sum(a) as text) from t";
+        assert_eq!(query_csv("a;b\n1,75;x\n2,5;y\n".as_bytes(), sum).as_deref(), Ok("4.25"));
+        assert_eq!(query_csv("a;b\n1.000,50;x\n2;y\n".as_bytes(), sum).as_deref(), Ok("1002.5"));
+        assert_eq!(
+            query_csv("a;b\n1,5;x\nyes, no;y\n".as_bytes(), "select group_concat(a, '|') from t").as_deref(),
+            Ok("1,5|yes, no")
+        );
+    }
+
+    #[test]
+    fn an_unreadable_file_is_rejected_with_line_and_column() {
+        let all = "select count(*) from t";
+        for (saved, reason) in [
+            (&b"a,b\n1,\"x\n"[..], "line 2: a quote is opened and never closed"),
+            (b"a,b\n1,caf\xE9\n", "line 2, column 2: it is not UTF-8 text: save it as UTF-8"),
+            (b"a,b\n1,2,3\n", "line 2, column 3: `3` has no column name in the header"),
+            (
+                b"Report,,\na,b,c\n",
+                "line 2, column 2: `b` has no column name: the first line has to name the columns, without a title before it",
+            ),
+            (b"", "it is empty, and its first line should have the names of its columns"),
+            (b"a,b;c\n", "line 1: ; and , stand in the header: a line `sep=;` before it names the separator"),
+        ] {
+            assert_eq!(query_csv(saved, all), Err(reason.to_owned()));
+        }
+    }
+}

@@ -1,0 +1,303 @@
+//! Consume, process, produce: results and offsets are written in one transaction (KIP-98, KIP-447).
+//!
+//! Invariants: the next records are taken only after the previous transaction has ended. After an abort the member
+//! repeats the records of partitions that it still owns. If the end of a transaction is unknown, it restarts from the
+//! committed offsets. The amount of unprocessed data is bounded.
+//!
+//! Not here: the processing of a record.
+
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
+use kafkarium_client::group::GroupConsumer;
+use kafkarium_client::member::{MemberEvent, MemberOptions, OffsetAndEpoch};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_client::transaction::{GroupOffsets, TransactionOptions, TransactionOutcome, TransactionalProducer};
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::records::BatchBuilder;
+use kafkarium_workload::any_consumer::LEAVE_TIMEOUT_MS;
+use kafkarium_workload::transfer::{TransferOutcome, abort_outcome};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::{Duration, Instant};
+
+/// Records and bytes that are processed in one transaction.
+const RECORDS_MAX: usize = 5_000;
+const BYTES_MAX: usize = 4 << 20;
+/// Bytes that are read ahead.
+const READ_AHEAD_BYTES: usize = 32 << 20;
+/// A batch that is written, in bytes before compression, unless one record is larger (`max.message.bytes`).
+const BATCH_BYTES: usize = 512 << 10;
+/// A process that is killed leaves a transaction open, and the next one has to wait for its timeout, in milliseconds.
+const TRANSACTION_TIMEOUT_MS: i32 = 15_000;
+/// The session timeout of a member, in milliseconds.
+const SESSION_TIMEOUT_MS: u32 = 10_000;
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The group membership and the offsets of the open transaction.
+#[derive(Debug)]
+struct OpenTransaction {
+    member: String,
+    generation: i32,
+    positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
+    started_at: Instant,
+}
+
+/// The outcome of one poll.
+#[derive(Debug, PartialEq, Eq)]
+pub enum PollOutcome {
+    /// It continues.
+    Continue,
+    /// A transaction with this many records of the stream is committed.
+    Committed(usize),
+    /// It has to restart from the committed offsets, for this reason.
+    Restart(String),
+}
+
+/// A group consumer with the transactional producer that writes its results.
+pub struct TransactionalProcessor {
+    group: String,
+    source: ClientDriver<GroupConsumer>,
+    target: ClientDriver<TransactionalProducer>,
+    /// Read, and not processed yet.
+    waiting: VecDeque<ConsumerRecord>,
+    waiting_bytes: usize,
+    /// Processed, and not committed yet.
+    batch: Vec<ConsumerRecord>,
+    attempt: Option<OpenTransaction>,
+    /// Partitions of it were given up since it began.
+    has_lost_partitions: bool,
+}
+
+fn record_size(read: &ConsumerRecord) -> usize {
+    let of = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
+    of(&read.record.key) + of(&read.record.value) + 64
+}
+
+/// Whether an event takes a partition away.
+fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
+    matches!(event, MemberEvent::Revoked(revoked) | MemberEvent::Lost(revoked) if revoked.contains(partition))
+}
+
+fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
+    let mut open: BTreeMap<TopicPartition, (BatchBuilder, usize, Vec<Batch>)> = BTreeMap::new();
+    let build = |builder: BatchBuilder| builder.build().map_err(|error| error.to_string());
+    for record in records {
+        let at = TopicPartition::new(&record.topic, record.partition.expect("it was given one"));
+        let (builder, bytes, full) = open.entry(at).or_insert_with(|| (BatchBuilder::new(), 0, Vec::new()));
+        if *bytes > 0 && *bytes + record.size() > BATCH_BYTES {
+            full.push(build(std::mem::take(builder))?);
+            *bytes = 0;
+        }
+        *bytes += record.size();
+        builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
+    }
+    let close = |(at, (builder, _, mut full)): (TopicPartition, (BatchBuilder, usize, Vec<Batch>))| {
+        full.push(build(builder)?);
+        Ok((at, full))
+    };
+    open.into_iter().map(close).collect()
+}
+
+impl TransactionalProcessor {
+    /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later producer with it aborts the open transaction.
+    pub fn open(
+        access: &ConnectionConfig,
+        topic: &str,
+        group: &str,
+        reset: OffsetReset,
+        transactional_id: &str,
+    ) -> TransactionalProcessor {
+        let member = MemberOptions {
+            session_timeout_ms: SESSION_TIMEOUT_MS,
+            heartbeat_interval_ms: SESSION_TIMEOUT_MS / 10,
+            auto_commit_interval_ms: None,
+            ..MemberOptions::new(group, &[topic.to_owned()])
+        };
+        let reading = ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
+        let writing = TransactionOptions {
+            transactional_id: transactional_id.to_owned(),
+            transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+            request_timeout_ms: 10_000,
+            retry_backoff_ms: 20,
+        };
+        TransactionalProcessor {
+            group: group.to_owned(),
+            source: ClientDriver::open(GroupConsumer::new(member, reading), access.clone()),
+            target: ClientDriver::open(TransactionalProducer::new(writing).with_transactions_v1(), access.clone()),
+            waiting: VecDeque::new(),
+            waiting_bytes: 0,
+            batch: Vec::new(),
+            attempt: None,
+            has_lost_partitions: false,
+        }
+    }
+
+    /// Waits until something has happened, and takes it in.
+    ///
+    /// # Errors
+    /// A permanent error.
+    pub async fn poll(&mut self) -> Result<PollOutcome, String> {
+        let is_busy = self.target.client.is_busy();
+        self.source.client.set_paused(self.waiting_bytes > READ_AHEAD_BYTES);
+        tokio::select! {
+            () = self.source.step(POLL_TIMEOUT) => {}
+            () = self.target.step(POLL_TIMEOUT), if is_busy => {}
+        }
+        let events = self.source.client.take_events();
+        if self.handle_rebalance(&events) {
+            return Ok(PollOutcome::Restart(
+                "partitions came back while what was made of them was under way".to_owned(),
+            ));
+        }
+        let mut errors = self.source.client.take_errors();
+        errors.extend(self.source.client.member().failure().map(str::to_owned));
+        if let Some(reason) = errors.into_iter().next() {
+            return Err(reason);
+        }
+        let records = self.source.client.take_records(usize::MAX);
+        self.waiting_bytes += records.iter().map(record_size).sum::<usize>();
+        self.waiting.extend(records);
+        self.send_offsets();
+        self.handle_outcome()
+    }
+
+    /// Drops records of partitions that were given up. True if the member has come back in the generation of the open transaction, after it gave up partitions
+    /// whose records are in it: that would still be committed although it reads them again. In any other generation the coordinator refuses it.
+    fn handle_rebalance(&mut self, events: &[MemberEvent]) -> bool {
+        let mut must_restart = false;
+        for event in events {
+            self.waiting.retain(|read| !is_revoked(event, &read.partition));
+            match self.attempt.as_ref().filter(|_| self.target.client.is_busy()) {
+                None => self.has_lost_partitions = false,
+                Some(attempt) => {
+                    self.has_lost_partitions |= attempt.positions.keys().any(|partition| is_revoked(event, partition));
+                    let is_back = match event {
+                        MemberEvent::Joined { generation, .. } => *generation == attempt.generation,
+                        MemberEvent::Assigned(assigned) => {
+                            self.source.client.member().generation() == attempt.generation
+                                && assigned.keys().any(|partition| attempt.positions.contains_key(partition))
+                        }
+                        _ => false,
+                    };
+                    must_restart |= is_back && self.has_lost_partitions;
+                }
+            }
+            self.batch.retain(|read| !is_revoked(event, &read.partition));
+        }
+        if !events.is_empty() {
+            self.waiting_bytes = self.waiting.iter().map(record_size).sum();
+        }
+        must_restart
+    }
+
+    /// Sends the offsets of the group, once everything is written.
+    fn send_offsets(&mut self) {
+        if self.target.client.written_offsets().is_none() {
+            return;
+        }
+        let Some(attempt) = &self.attempt else { return };
+        self.target.client.set_offsets(GroupOffsets {
+            group: self.group.clone(),
+            member: attempt.member.clone(),
+            instance: None,
+            generation: attempt.generation,
+            positions: attempt.positions.clone(),
+        });
+    }
+
+    fn handle_outcome(&mut self) -> Result<PollOutcome, String> {
+        let Some(outcome) = self.target.client.take_outcome() else { return Ok(PollOutcome::Continue) };
+        let attempt = self.attempt.take().expect("a transaction was under way");
+        match outcome {
+            TransactionOutcome::Committed(_) => {
+                let count = self.batch.len();
+                self.batch.clear();
+                Ok(PollOutcome::Committed(count))
+            }
+            TransactionOutcome::Unknown(error) => Ok(PollOutcome::Restart(error.to_string())),
+            TransactionOutcome::Aborted => {
+                match abort_outcome(self.target.client.failure(), attempt.started_at.elapsed()) {
+                    TransferOutcome::Failed(reason) => Err(reason),
+                    // Records of partitions that it still owns are tried again.
+                    _ => Ok(PollOutcome::Continue),
+                }
+            }
+        }
+    }
+
+    /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
+    pub fn next_batch(&mut self) -> &[ConsumerRecord] {
+        if self.target.client.is_busy() || self.source.client.member().valid_generation().is_none() {
+            return &[];
+        }
+        let mut bytes = self.batch.iter().map(record_size).sum::<usize>();
+        while self.batch.len() < RECORDS_MAX && bytes < BYTES_MAX {
+            let Some(read) = self.waiting.pop_front() else { break };
+            bytes += record_size(&read);
+            self.waiting_bytes = self.waiting_bytes.saturating_sub(record_size(&read));
+            self.batch.push(read);
+        }
+        &self.batch
+    }
+
+    /// Writes the results of the records that were taken last.
+    ///
+    /// # Errors
+    /// If no batch can be made of it.
+    pub fn begin_transaction(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
+        let member = self.source.client.member();
+        // The group may have removed it meanwhile: then the records come again.
+        let Some(generation) = member.valid_generation() else { return Ok(()) };
+        let next_position = |read: &ConsumerRecord| {
+            let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
+            (read.partition.clone(), position)
+        };
+        self.attempt = Some(OpenTransaction {
+            member: member.id().to_owned(),
+            generation,
+            positions: self.batch.iter().map(next_position).collect(),
+            started_at: Instant::now(),
+        });
+        self.has_lost_partitions = false;
+        self.target.client.begin_batches(build_batches(records)?);
+        Ok(())
+    }
+
+    /// Whether a transaction is under way.
+    pub fn is_busy(&self) -> bool {
+        self.target.client.is_busy()
+    }
+
+    /// Leaves the group.
+    pub async fn leave(&mut self) {
+        let now_ms = self.source.now_ms();
+        self.source.client.leave(now_ms, LEAVE_TIMEOUT_MS);
+        while !self.source.client.member().has_left() {
+            self.source.step(POLL_TIMEOUT).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn records_become_batches_that_a_topic_takes() {
+        let record = |partition, record_size| ProducerRecord {
+            topic: "t".to_owned(),
+            partition: Some(partition),
+            value: Some(vec![b'v'; record_size].into()),
+            ..ProducerRecord::default()
+        };
+        let made = build_batches(&[record(0, 300 << 10), record(1, 5), record(0, 300 << 10), record(0, 700 << 10)])
+            .expect("batches");
+        let counts: Vec<Vec<i32>> = made
+            .values()
+            .map(|build_batches| build_batches.iter().map(|batch| batch.header.record_count).collect())
+            .collect();
+        assert_eq!(counts, [vec![1, 1, 1], vec![1]]);
+    }
+}

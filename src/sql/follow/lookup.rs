@@ -1,0 +1,113 @@
+//! A compacted topic as a table with the latest value of each key, which follows the topic.
+//!
+//! Not here: earlier values. A record is joined with the table in its present state.
+
+use super::super::SessionShared;
+use super::super::catalogue::{error_message, quote_identifier};
+use super::super::decoding::{self, Cell, RecordPart};
+use super::super::range::ScanRange;
+use super::super::topic_reader::OffsetBounds;
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
+use kafkarium_protocol::records::Record;
+use rusqlite::{Connection, params};
+use std::time::Duration;
+use tokio::sync::mpsc;
+use tokio::task::AbortHandle;
+
+/// The most fetch responses that are buffered.
+const CHANNEL_CAPACITY: usize = 4;
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// A table with the latest value of each key of a compacted topic.
+#[derive(Debug)]
+pub struct LookupTable {
+    topic: String,
+    updates: mpsc::Receiver<Result<Vec<ConsumerRecord>, String>>,
+    task: AbortHandle,
+}
+
+impl Drop for LookupTable {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// Reads new records, after the first ones.
+async fn read_updates(
+    access: ConnectionConfig,
+    ends: OffsetBounds,
+    updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
+) {
+    let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
+    let mut driver = ClientDriver::open(Consumer::unassigned(options), access);
+    for (partition, (_, end)) in ends {
+        driver.client.assign(partition, StartOffset::Offset(end), -1);
+    }
+    loop {
+        driver.step(POLL_TIMEOUT).await;
+        let records = driver.client.take_records();
+        let update = match driver.client.take_errors().into_iter().next() {
+            Some(reason) => Err(reason),
+            None if records.is_empty() => continue,
+            None => Ok(records),
+        };
+        let is_over = update.is_err();
+        if updates.send(update).await.is_err() || is_over {
+            return;
+        }
+    }
+}
+
+impl LookupTable {
+    /// Creates the table, and fills it with the existing records.
+    ///
+    /// # Errors
+    /// If the topic cannot be read.
+    pub fn open(db: &Connection, shared: &SessionShared, topic: &str) -> Result<LookupTable, String> {
+        let columns = "partition integer, offset integer, timestamp integer, key text primary key, value text, headers text, topic text";
+        let make = format!("create temp table {} ({columns})", quote_identifier(topic));
+        db.execute_batch(&make).map_err(|error| error_message(&error))?;
+        let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);
+        let task = shared.runtime.spawn(read_updates(shared.access.clone(), shared.ends(topic), sender)).abort_handle();
+        let lookup = LookupTable { topic: topic.to_owned(), updates, task };
+        let mut feed = shared.open_reader(topic, &ScanRange::default());
+        while let Some((partition, records)) = feed.next()? {
+            records
+                .iter()
+                .try_for_each(|record| lookup.upsert(db, shared, partition, record))
+                .map_err(|error| error_message(&error))?;
+        }
+        Ok(lookup)
+    }
+
+    /// Takes in new records.
+    ///
+    /// # Errors
+    /// If the topic cannot be read any more.
+    pub fn apply_updates(&mut self, db: &Connection, shared: &SessionShared) -> Result<(), String> {
+        while let Ok(updates) = self.updates.try_recv() {
+            for ConsumerRecord { partition, record, .. } in updates? {
+                self.upsert(db, shared, partition.partition, &record).map_err(|error| error_message(&error))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn upsert(&self, db: &Connection, shared: &SessionShared, partition: i32, record: &Record) -> rusqlite::Result<()> {
+        let table = quote_identifier(&self.topic);
+        let decode = |part, bytes| shared.decoder.decode(&self.topic, part, bytes);
+        let key = record.key.as_deref().map_or(Cell::Null, |bytes| decode(RecordPart::Key, bytes));
+        let Some(value) = &record.value else {
+            return db.prepare_cached(&format!("delete from temp.{table} where key = ?1"))?.execute([key]).map(drop);
+        };
+        let value = decode(RecordPart::Value, value);
+        let headers = decoding::headers_to_json(&record.headers);
+        let row = params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
+        db.prepare_cached(&format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"))?
+            .execute(row)
+            .map(drop)
+    }
+}

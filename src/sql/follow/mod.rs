@@ -1,0 +1,190 @@
+//! Continuous queries: a statement filters, changes and enriches every new record of a topic, and writes the result to another topic, exactly once,
+//! with any number of processes.
+//!
+//! The topic is read as a consumer group (`group`). One batch at a time is the table while SQLite runs the statement, and compacted topics are tables
+//! that are kept up to date (`lookup`).
+//!
+//! Not here: state over time; `checks` refuses statements that need it.
+
+mod checks;
+mod group;
+mod lookup;
+
+use super::catalogue::quote_identifier;
+use super::{Outbox, QueryError, SqlSession, lock};
+use group::{PollOutcome, TransactionalProcessor};
+use kafkarium_admin::topic_copy;
+use kafkarium_client::consumer::OffsetReset;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_workload::any_consumer::new_member_id;
+use lookup::LookupTable;
+use rusqlite::{Batch, Statement};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// How long an open transaction may take once the user ends the query.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause before a restart.
+const RESTART_BACKOFF: Duration = Duration::from_millis(200);
+
+/// The progress of a continuous query.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct FollowProgress {
+    /// Records of the stream that were processed.
+    pub read: u64,
+    /// Records that were written.
+    pub written: u64,
+}
+
+/// The stream that a continuous query reads, and its lookup tables.
+struct FollowPlan {
+    stream: String,
+    lookups: Vec<LookupTable>,
+}
+
+impl SqlSession {
+    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`Sight`](super::Sight) ends it. `on_progress` gets the
+    /// progress, and errors that led to a restart.
+    ///
+    /// # Errors
+    /// If the statement needs state over time, or the error is permanent.
+    pub fn follow(
+        &mut self,
+        sql: &str,
+        group: &str,
+        reset: OffsetReset,
+        on_progress: &mut dyn FnMut(FollowProgress, Option<&str>),
+    ) -> Result<FollowProgress, QueryError> {
+        let mut plan = self.plan_follow(sql)?;
+        self.shared.begin_statement(sql);
+        let mut statement = self.db.prepare(sql)?;
+        let transactional_id = format!("{group}-{}", new_member_id());
+        let mut progress = FollowProgress::default();
+        while !self.shared.monitor.should_stop() {
+            let mut processor =
+                TransactionalProcessor::open(&self.shared.access, &plan.stream, group, reset, &transactional_id);
+            let ended = self.process_stream(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
+            self.shared.runtime.block_on(processor.leave());
+            if let Some(reason) = ended.map_err(QueryError::Query)? {
+                on_progress(progress, Some(&reason));
+                std::thread::sleep(RESTART_BACKOFF);
+            }
+        }
+        Ok(progress)
+    }
+
+    /// Processes until the user ends it, or a restart is needed: then it returns why.
+    fn process_stream(
+        &self,
+        processor: &mut TransactionalProcessor,
+        plan: &mut FollowPlan,
+        statement: &mut Statement<'_>,
+        progress: &mut FollowProgress,
+        on_progress: &mut dyn FnMut(FollowProgress, Option<&str>),
+    ) -> Result<Option<String>, String> {
+        let (mut leaving, mut in_flight) = (None, 0);
+        loop {
+            if self.shared.monitor.should_stop() {
+                let since = *leaving.get_or_insert_with(Instant::now);
+                if !processor.is_busy() || since.elapsed() > DRAIN_TIMEOUT {
+                    return Ok(None);
+                }
+            }
+            match self.shared.runtime.block_on(processor.poll())? {
+                PollOutcome::Continue => {}
+                PollOutcome::Committed(count) => {
+                    progress.read += count as u64;
+                    progress.written += in_flight;
+                }
+                PollOutcome::Restart(reason) => return Ok(Some(reason)),
+            }
+            on_progress(*progress, None);
+            if leaving.is_some() {
+                continue;
+            }
+            let batch = processor.next_batch();
+            if batch.is_empty() {
+                continue;
+            }
+            let records = batch.iter().map(|read| (read.partition.partition, read.record.clone())).collect();
+            plan.lookups.iter_mut().try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
+            let made = self.process_batch(&plan.stream, Arc::new(records), statement)?;
+            in_flight = made.len() as u64;
+            processor.begin_transaction(&made)?;
+        }
+    }
+
+    /// The results of the statement for some records.
+    fn process_batch(
+        &self,
+        stream: &str,
+        records: super::RecordOverride,
+        statement: &mut Statement<'_>,
+    ) -> Result<Vec<ProducerRecord>, String> {
+        self.shared.set_clock();
+        {
+            let mut state = lock(&self.shared.state);
+            state.overrides.insert(stream.to_owned(), records);
+            state.outbox = Outbox::Collected(Vec::new());
+        }
+        statement.raw_execute().map_err(|error| super::error_message(&error))?;
+        match std::mem::take(&mut lock(&self.shared.state).outbox) {
+            Outbox::Collected(records) => Ok(records),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Finds the stream that a statement follows, and creates tables for its lookups.
+    fn plan_follow(&mut self, sql: &str) -> Result<FollowPlan, QueryError> {
+        let refused = |reason: String| Err(QueryError::Query(reason));
+        let mut count = 0;
+        let mut batch = Batch::new(&self.db, sql);
+        while super::prepare(&mut batch, &self.db, sql, &mut self.catalogue)?.is_some() {
+            count += 1;
+        }
+        if count != 1 {
+            return refused("--follow takes one statement".to_owned());
+        }
+        let named = checks::tables(&mut self.db, sql)?;
+        let is_topic = |name: &&String| self.catalogue.tables().contains(*name);
+        let Some(target) =
+            named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.modifies_rows)
+        else {
+            return refused(
+                "--follow takes an insert into a topic: insert into big_orders (key, value) select …".to_owned(),
+            );
+        };
+        let topics: Vec<String> = named.read.iter().filter(is_topic).filter(|name| *name != target).cloned().collect();
+        if named.read.contains(target) {
+            return refused(format!("{target} would be read and written, for ever: insert into another topic"));
+        }
+        let settings = topic_copy::settings(&topics, self.catalogue.remote()).map_err(QueryError::Query)?;
+        let is_compacted = |name: &&String| {
+            let own = settings.get(*name).map(|settings| settings.overrides.as_slice()).unwrap_or_default();
+            own.iter().any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))
+        };
+        let streams: Vec<&String> = topics.iter().filter(|name| !is_compacted(name)).collect();
+        // If all topics are compacted, the first that is named is the stream.
+        let position = |name: &&String| sql.find(name.as_str());
+        let stream = match streams[..] {
+            [stream] => stream,
+            [] => match topics.iter().min_by_key(position) {
+                Some(stream) => stream,
+                None => return refused("--follow needs a topic to read".to_owned()),
+            },
+            [one, other, ..] => {
+                return refused(format!(
+                    "{one} and {other} are streams, and joining them needs state over time: docs/sql.md shows the same query in Flink SQL. \
+                     A topic with cleanup.policy=compact can be looked up"
+                ));
+            }
+        };
+        let mut lookups = Vec::new();
+        for name in topics.iter().filter(|name| *name != stream) {
+            self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
+            lookups.push(LookupTable::open(&self.db, &self.shared, name).map_err(QueryError::Query)?);
+        }
+        checks::validate_stateless(&self.db, sql)?;
+        Ok(FollowPlan { stream: stream.clone(), lookups })
+    }
+}

@@ -1,0 +1,284 @@
+//! Joins on an expression other than the key: `on p.value->>'order' = o.value->>'id'`. A topic that would be read again
+//! for every row of another table is copied into a temporary table with an index on that expression.
+//!
+//! SQLite's query plan shows which indexes it would use: they are tried on empty tables. The statement itself does not
+//! change.
+//!
+//! Invariant: a topic that a statement writes to is never replaced.
+
+use super::catalogue::{error_message, quote_identifier};
+use super::decoding::{self, Cell, RecordPart};
+use super::range::ScanRange;
+use super::{QueryError, SessionShared};
+use kafkarium_protocol::records::Record;
+use rusqlite::{Connection, params};
+use std::collections::BTreeSet;
+
+/// Columns that a join may compare, beside fields of JSON.
+const PLAIN_COLUMNS: [&str; 3] = ["key", "partition, offset", "timestamp"];
+/// Fields of JSON that are tried.
+const FIELDS_MAX: usize = 30;
+/// How an index is called, before its number.
+const INDEX_PREFIX: &str = "kafkarium_join_";
+const COLUMNS: &str =
+    "partition integer, offset integer, timestamp integer, key text, value text, headers text, topic text";
+
+/// A step of a plan.
+struct PlanStep {
+    id: i64,
+    parent: i64,
+    detail: String,
+}
+
+fn query_plan(db: &Connection, sql: &str) -> rusqlite::Result<Vec<PlanStep>> {
+    let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
+    let step = |row: &rusqlite::Row<'_>| Ok(PlanStep { id: row.get(0)?, parent: row.get(1)?, detail: row.get(3)? });
+    plan.query_map([], step)?.collect()
+}
+
+/// The topic that a step reads from the cluster without a key: `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
+fn scanned_topic(step: &PlanStep) -> Option<&str> {
+    let (_, index) = step.detail.split_once(" VIRTUAL TABLE INDEX ")?;
+    let (codes, rest) = index.split_once(':')?.1.split_once(' ')?;
+    (!codes.contains("k=")).then(|| rest.split(' ').next()).flatten()
+}
+
+/// Topics that a plan goes through more than once.
+fn rescanned_topics(plan: &[PlanStep], topics: &BTreeSet<String>) -> BTreeSet<String> {
+    let is_loop = |step: &PlanStep| step.detail.starts_with("SCAN ") || step.detail.starts_with("SEARCH ");
+    let is_inner = |position: usize| {
+        let step = &plan[position];
+        let mut above = step.parent;
+        while let Some(parent) = plan.iter().find(|other| other.id == above) {
+            if parent.detail.starts_with("CORRELATED ") {
+                return true;
+            }
+            above = parent.parent;
+        }
+        plan[..position].iter().any(|before| before.parent == step.parent && is_loop(before))
+    };
+    let found =
+        (0..plan.len()).filter(|position| is_inner(*position)).filter_map(|position| scanned_topic(&plan[position]));
+    found.filter(|topic| topics.contains(*topic)).map(str::to_owned).collect()
+}
+
+/// The pieces of a statement: words, names in quotes, texts and signs, without comments.
+fn tokenize(sql: &str) -> Vec<&str> {
+    let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
+    let (mut tokens, mut rest) = (Vec::new(), sql.trim_start());
+    while let Some(character) = rest.chars().next() {
+        let end = match character {
+            '\'' | '"' | '`' => rest[1..].find(character).map_or(rest.len(), |end| end + 2),
+            '-' if rest.starts_with("--") => rest.find('\n').unwrap_or(rest.len()),
+            '/' if rest.starts_with("/*") => rest.find("*/").map_or(rest.len(), |end| end + 2),
+            '-' if rest.starts_with("->>") => 3,
+            '-' if rest.starts_with("->") => 2,
+            _ if is_of_word(character) => rest.find(|character| !is_of_word(character)).unwrap_or(rest.len()),
+            _ => character.len_utf8(),
+        };
+        let (token, behind) = rest.split_at(end);
+        if !token.starts_with("--") && !token.starts_with("/*") {
+            tokens.push(token);
+        }
+        rest = behind.trim_start();
+    }
+    tokens
+}
+
+/// The fields of JSON that a statement names, as expressions: `value ->> 'order'`.
+fn json_fields(tokens: &[&str]) -> Vec<String> {
+    let is = |position: usize, word: &str| tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word));
+    let mut found = Vec::new();
+    for position in 0..tokens.len() {
+        if !["key", "value", "headers"].iter().any(|column| is(position, column)) {
+            continue;
+        }
+        let is_step = |at: usize| {
+            tokens[at].starts_with("->")
+                && tokens.get(at + 1).is_some_and(|step| {
+                    step.starts_with(|character: char| character == '\'' || character.is_ascii_digit())
+                })
+        };
+        let mut end = position + 1;
+        while end < tokens.len() && is_step(end) {
+            end += 2;
+        }
+        if end == position + 1 {
+            continue;
+        }
+        let field = tokens[position..end].join(" ");
+        let is_text = is(end, "as") && is(end + 1, "text") && is(end + 2, ")");
+        let field = if is_text { format!("cast({field} as text)") } else { field };
+        if !found.contains(&field) && found.len() < FIELDS_MAX {
+            found.push(field);
+        }
+    }
+    found
+}
+
+/// Whether a statement writes to a table.
+fn is_written(tokens: &[&str], name: &str) -> bool {
+    let is_name = |token: &str| token.trim_matches(['"', '`']).eq_ignore_ascii_case(name);
+    let writes = |word: &str| ["into", "update"].iter().any(|verb| word.eq_ignore_ascii_case(verb));
+    let is_deleted = |at: usize| at > 1 && tokens[at - 2].eq_ignore_ascii_case("delete");
+    (1..tokens.len()).any(|at| is_name(tokens[at]) && (writes(tokens[at - 1]) || is_deleted(at)))
+}
+
+fn create_table(db: &Connection, topic: &str, candidates: &[String]) -> rusqlite::Result<()> {
+    let table = quote_identifier(topic);
+    db.execute_batch(&format!("drop table temp.{table}; create temp table {table} ({COLUMNS})"))?;
+    for (number, what) in candidates.iter().enumerate() {
+        // What cannot have an index is left to SQLite.
+        let _ = db.execute_batch(&create_index_sql(topic, number, what));
+    }
+    Ok(())
+}
+
+fn create_index_sql(topic: &str, number: usize, what: &str) -> String {
+    format!(
+        "create index temp.{} on {} ({what})",
+        quote_identifier(&format!("{INDEX_PREFIX}{number}_{topic}")),
+        quote_identifier(topic)
+    )
+}
+
+fn fill_table(db: &Connection, shared: &SessionShared, topic: &str) -> Result<(), QueryError> {
+    let mut insert =
+        db.prepare(&format!("insert into temp.{} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)", quote_identifier(topic)))?;
+    let mut feed = shared.open_reader(topic, &ScanRange::default());
+    db.execute_batch("begin")?;
+    let mut take = |partition: i32, record: &Record| {
+        let cell = |part, bytes: Option<_>| bytes.map_or(Cell::Null, |bytes| shared.decoder.decode(topic, part, bytes));
+        let key = cell(RecordPart::Key, record.key.as_deref());
+        let value = cell(RecordPart::Value, record.value.as_deref());
+        shared.monitor.count_record();
+        if shared.reads_json() {
+            decoding::check_json(&value, &shared.monitor);
+        }
+        let headers = decoding::headers_to_json(&record.headers);
+        insert.execute(params![partition, record.offset, record.timestamp, key, value, headers, topic])
+    };
+    let read = loop {
+        match feed.next() {
+            Ok(Some((partition, records))) => {
+                if let Err(error) = records.iter().try_for_each(|record| take(partition, record).map(drop)) {
+                    break Err(error_message(&error));
+                }
+            }
+            Ok(None) => break Ok(()),
+            Err(reason) => break Err(reason),
+        }
+    };
+    db.execute_batch("commit")?;
+    read.map_err(QueryError::Query)
+}
+
+/// Topics that are tables of SQLite's own while a statement runs.
+#[derive(Debug, Default)]
+pub(super) struct MaterializedTopics(Vec<String>);
+
+impl MaterializedTopics {
+    /// Copies topics into tables if a statement would read them repeatedly.
+    ///
+    /// # Errors
+    /// If a topic cannot be read.
+    pub fn for_statement(
+        db: &Connection,
+        shared: &SessionShared,
+        topics: &BTreeSet<String>,
+        sql: &str,
+    ) -> Result<MaterializedTopics, QueryError> {
+        let mut materialized = MaterializedTopics::default();
+        // The user could roll this back with an open transaction.
+        if topics.is_empty() || !db.is_autocommit() {
+            return Ok(materialized);
+        }
+        let filled = materialized.materialize(db, shared, topics, sql);
+        if filled.is_err() {
+            materialized.restore(db)?;
+        }
+        filled.map(|()| materialized)
+    }
+
+    fn materialize(
+        &mut self,
+        db: &Connection,
+        shared: &SessionShared,
+        topics: &BTreeSet<String>,
+        sql: &str,
+    ) -> Result<(), QueryError> {
+        // Not everything has a plan: what an `explain` gives has none.
+        let Ok(mut steps) = query_plan(db, sql) else { return Ok(()) };
+        let mut slow = rescanned_topics(&steps, topics);
+        if slow.is_empty() {
+            return Ok(());
+        }
+        let tokens = tokenize(sql);
+        let candidates: Vec<String> =
+            PLAIN_COLUMNS.map(str::to_owned).into_iter().chain(json_fields(&tokens)).collect();
+        // If one is a table, SQLite may begin with it and read another one repeatedly.
+        while let Some(topic) = slow.iter().find(|topic| !self.0.contains(topic) && !is_written(&tokens, topic)) {
+            create_table(db, topic, &candidates)?;
+            self.0.push(topic.clone());
+            steps = query_plan(db, sql)?;
+            slow = rescanned_topics(&steps, topics);
+        }
+        for topic in &self.0 {
+            let name = |number: usize| format!("{INDEX_PREFIX}{number}_{topic}");
+            let is_used =
+                |number: &usize| steps.iter().any(|step| step.detail.contains(&format!(" {} ", name(*number))));
+            let used: Vec<usize> = (0..candidates.len()).filter(is_used).collect();
+            for number in 0..candidates.len() {
+                db.execute_batch(&format!("drop index if exists temp.{}", quote_identifier(&name(number))))?;
+            }
+            fill_table(db, shared, topic)?;
+            used.iter()
+                .try_for_each(|number| db.execute_batch(&create_index_sql(topic, *number, &candidates[*number])))?;
+        }
+        Ok(())
+    }
+
+    /// Replaces the tables by topics again, after the statement.
+    pub fn restore(&mut self, db: &Connection) -> rusqlite::Result<()> {
+        self.0.drain(..).try_for_each(|topic| {
+            let table = quote_identifier(&topic);
+            db.execute_batch(&format!("drop table temp.{table}; create virtual table temp.{table} using topic"))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fields_of_a_statement_are_found() {
+        let sql = "select o.value ->> 'city' -- value->>'x'\n from orders o join payments p on p.value->'a'->0->>'b' = o.value->>'id' \
+            and cast(p.value->>'c' as text) = o.key and o.value ->> 'it''s' = 1";
+        let expected =
+            ["value ->> 'city'", "value -> 'a' -> 0 ->> 'b'", "value ->> 'id'", "cast(value ->> 'c' as text)"];
+        assert_eq!(json_fields(&tokenize(sql))[..4], expected);
+    }
+
+    #[test]
+    fn written_tables_are_detected() {
+        let tokens = tokenize(
+            "insert into \"big-orders\" (key) select o.key from orders o join \"big-orders\" b using (offset)",
+        );
+        assert_eq!(["big-orders", "orders", "BIG-ORDERS"].map(|name| is_written(&tokens, name)), [true, false, true]);
+        assert!(is_written(&super::tokenize("delete from orders"), "orders"));
+    }
+
+    #[test]
+    fn the_plan_shows_which_topics_are_rescanned() {
+        let step = |id, parent, detail: &str| PlanStep { id, parent, detail: detail.to_owned() };
+        let topics = ["orders", "payments"].map(str::to_owned).into_iter().collect();
+        let found = |plan: &[PlanStep]| rescanned_topics(plan, &topics).into_iter().collect::<Vec<_>>();
+        let orders = || step(1, 0, "SCAN o VIRTUAL TABLE INDEX 0: orders");
+        assert_eq!(found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:p= payments LEFT-JOIN")]), ["payments"]);
+        assert!(found(&[orders(), step(2, 0, "SCAN p VIRTUAL TABLE INDEX 0:k= payments")]).is_empty(), "by its key");
+        assert!(found(&[orders(), step(2, 0, "SCAN j VIRTUAL TABLE INDEX 1:")]).is_empty(), "json_each");
+        let below = step(3, 2, "SCAN p VIRTUAL TABLE INDEX 0: payments");
+        assert_eq!(found(&[orders(), step(2, 0, "CORRELATED SCALAR SUBQUERY 1"), below]), ["payments"]);
+    }
+}

@@ -1,0 +1,409 @@
+//! SQL on topics: SQLite reads a topic from the cluster, as a table, while a query runs.
+//!
+//! Invariants: a query sees each topic as it was when the query started, and only records of committed transactions. Data that is read ahead, kept
+//! for a join or waiting to be written is bounded or in a file. Values are passed to SQLite as values, so the content of a record is never parsed as
+//! SQL.
+//!
+//! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the [`SqlSession`] has another thread for its clients.
+//!
+//! Not here: the output of results.
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod catalogue;
+pub mod cell;
+mod csv_table;
+pub mod decoding;
+pub mod follow;
+mod functions;
+mod joins;
+mod json_each;
+mod math;
+mod monitor;
+mod range;
+pub mod repeating_query;
+mod spool;
+pub mod system_tables;
+mod system_vtab;
+mod table;
+mod topic_reader;
+mod writer;
+
+pub use monitor::{QueryMonitor, QueryProgress};
+pub use rusqlite::types::ValueRef;
+
+use catalogue::{Catalogue, error_message};
+use decoding::Decoder;
+use joins::MaterializedTopics;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_admin::wall_ms;
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_protocol::records::Record;
+use range::ScanRange;
+use rusqlite::config::DbConfig;
+use rusqlite::fallible_iterator::FallibleIterator;
+use rusqlite::vtab::Module;
+use rusqlite::{Batch, Connection, Statement};
+use spool::Spool;
+use std::collections::BTreeMap;
+use std::io;
+use std::panic::AssertUnwindSafe;
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use system_tables::EventSource;
+use system_vtab::SystemTableCache;
+use table::TopicTable;
+use tokio::runtime::{Handle, Runtime};
+use topic_reader::{OffsetBounds, TopicReader};
+use writer::RecordWriter;
+
+/// A topic as a module of SQLite.
+const TOPIC_MODULE: Module<TopicTable> = Module::update_module();
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // Consistent after every operation, even if a thread panicked.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Records that replace those of a topic, each with its partition.
+type RecordOverride = Arc<Vec<(i32, Record)>>;
+
+/// Where inserted records go.
+#[derive(Debug, Default)]
+enum Outbox {
+    /// Nothing was inserted yet.
+    #[default]
+    Empty,
+    /// To the cluster, in transactions of their own.
+    Cluster(RecordWriter),
+    /// To the caller of the statement.
+    Collected(Vec<ProducerRecord>),
+}
+
+#[derive(Debug, Default)]
+struct StatementState {
+    /// Where the partitions of each topic begin and end for the query.
+    ends: BTreeMap<String, OffsetBounds>,
+    spools: BTreeMap<String, Arc<Mutex<Spool>>>,
+    /// Topics of which a query sees these records alone.
+    overrides: BTreeMap<String, RecordOverride>,
+    outbox: Outbox,
+    /// Records that were inserted so far.
+    inserted: u64,
+}
+
+/// What the tables of a session have in common.
+#[derive(Debug)]
+struct SessionShared {
+    access: ConnectionConfig,
+    runtime: Handle,
+    decoder: Arc<dyn Decoder>,
+    monitor: Arc<QueryMonitor>,
+    reads_json: AtomicBool,
+    now_ms: AtomicI64,
+    state: Mutex<StatementState>,
+}
+
+impl SessionShared {
+    /// The moment at which the query began, in milliseconds since 1970.
+    fn now_ms(&self) -> i64 {
+        self.now_ms.load(Ordering::Relaxed)
+    }
+
+    /// Whether the query looks into JSON.
+    fn reads_json(&self) -> bool {
+        self.reads_json.load(Ordering::Relaxed)
+    }
+
+    fn set_clock(&self) {
+        self.now_ms.store(wall_ms(), Ordering::Relaxed);
+    }
+
+    /// Prepares another statement.
+    fn begin_statement(&self, sql: &str) {
+        self.set_clock();
+        let reads_json = ["->", "json_each", "json_tree"].iter().any(|name| sql.to_ascii_lowercase().contains(name));
+        self.reads_json.store(reads_json, Ordering::Relaxed);
+        let mut state = lock(&self.state);
+        state.spools.clear();
+        state.outbox = Outbox::Empty;
+    }
+
+    fn set_ends(&self, ends: impl Iterator<Item = (TopicPartition, (i64, i64))>) {
+        let mut state = lock(&self.state);
+        for (partition, ends) in ends {
+            state.ends.entry(partition.topic.clone()).or_default().insert(partition, ends);
+        }
+    }
+
+    fn ends(&self, topic: &str) -> OffsetBounds {
+        lock(&self.state).ends.get(topic).cloned().unwrap_or_default()
+    }
+
+    /// About how many records a topic has.
+    fn row_estimate(&self, topic: &str) -> i64 {
+        self.ends(topic).values().map(|(first, end)| end - first).sum()
+    }
+
+    fn record_override(&self, topic: &str) -> Option<RecordOverride> {
+        lock(&self.state).overrides.get(topic).cloned()
+    }
+
+    /// Starts to read a topic within a range.
+    fn open_reader(&self, topic: &str, range: &ScanRange) -> TopicReader {
+        TopicReader::open(&self.runtime, self.access.clone(), &self.ends(topic), range, &self.monitor)
+    }
+
+    /// The full topic, stored to be read repeatedly.
+    fn spool(&self, topic: &str) -> Result<Arc<Mutex<Spool>>, String> {
+        if let Some(spool) = lock(&self.state).spools.get(topic) {
+            return Ok(Arc::clone(spool));
+        }
+        let spool = Spool::fill(topic, self.open_reader(topic, &ScanRange::default()), self)?;
+        let spool = Arc::new(Mutex::new(spool));
+        lock(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
+        Ok(spool)
+    }
+
+    /// Takes a record that was inserted.
+    fn write(&self, mut record: ProducerRecord) -> Result<(), String> {
+        if self.access.is_read_only {
+            return Err("the cluster is read-only: its entry in clusters.toml has read-only = true".to_owned());
+        }
+        let partitions = i32::try_from(self.ends(&record.topic).len()).unwrap_or(i32::MAX);
+        let mut state = lock(&self.state);
+        writer::assign_partition(&mut record, partitions, state.inserted)?;
+        state.inserted += 1;
+        if matches!(state.outbox, Outbox::Empty) {
+            state.outbox = Outbox::Cluster(RecordWriter::open(&self.runtime, self.access.clone()));
+        }
+        let is_taken = match &mut state.outbox {
+            Outbox::Cluster(writer) => writer.write(record),
+            Outbox::Collected(records) => {
+                records.push(record);
+                true
+            }
+            Outbox::Empty => true,
+        };
+        drop(state);
+        // A writer that has failed returns the reason.
+        if is_taken { Ok(()) } else { self.commit_writes().map(drop) }
+    }
+
+    /// Waits until all inserted records are committed, and returns how many there were.
+    fn commit_writes(&self) -> Result<Option<u64>, String> {
+        match std::mem::take(&mut lock(&self.state).outbox) {
+            Outbox::Empty | Outbox::Collected(_) => Ok(None),
+            Outbox::Cluster(writer) => writer.finish(&self.runtime).map(Some),
+        }
+    }
+}
+
+/// Receives the rows of a result.
+pub trait RowSink {
+    /// A result with these columns begins.
+    ///
+    /// # Errors
+    /// If it cannot be shown.
+    fn begin(&mut self, columns: &[String]) -> io::Result<()>;
+
+    /// A row of it.
+    ///
+    /// # Errors
+    /// If it cannot be shown.
+    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()>;
+
+    /// Ends a result.
+    ///
+    /// # Errors
+    /// If it cannot be shown.
+    fn end(&mut self) -> io::Result<()>;
+
+    /// Reports how many records were written to topics.
+    fn on_written(&mut self, records: u64);
+}
+
+/// Why a query failed.
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    /// The query, a file or the cluster; in words.
+    #[error("{0}")]
+    Query(String),
+    /// No broker returns the topics, for this reason.
+    #[error("{0}")]
+    Unreachable(String),
+    /// Its result cannot be shown.
+    #[error(transparent)]
+    Output(#[from] io::Error),
+}
+
+impl From<String> for QueryError {
+    fn from(reason: String) -> QueryError {
+        QueryError::Query(reason)
+    }
+}
+
+impl From<rusqlite::Error> for QueryError {
+    fn from(error: rusqlite::Error) -> QueryError {
+        let message = error_message(&error);
+        QueryError::Query(if message.contains("malformed JSON") {
+            format!(
+                "{message}: not every value is JSON. Add `where json_valid(value)`, or write value->>'FIELD', which gives null for others"
+            )
+        } else {
+            message
+        })
+    }
+}
+
+/// A database with the topics of a cluster.
+pub struct SqlSession {
+    catalogue: Catalogue,
+    db: Connection,
+    shared: Arc<SessionShared>,
+    system_tables: Arc<SystemTableCache>,
+    // The last to go: the others have tasks on it.
+    _runtime: Runtime,
+}
+
+impl SqlSession {
+    /// Opens a database in a file, or in a temporary one. It sends no request to the cluster yet.
+    ///
+    /// # Errors
+    /// If the file is no database, or cannot be opened.
+    pub fn open(
+        access: ConnectionConfig,
+        file: Option<&Path>,
+        decoder: Arc<dyn Decoder>,
+        monitor: Arc<QueryMonitor>,
+    ) -> Result<SqlSession, String> {
+        let failed = |error: io::Error| error.to_string();
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(failed)?;
+        let remote = TcpTransport::open(access.clone()).map_err(failed)?;
+        let system_tables = Arc::new(SystemTableCache::new(access.clone()));
+        let shared = Arc::new(SessionShared {
+            access,
+            runtime: runtime.handle().clone(),
+            decoder,
+            monitor,
+            reads_json: AtomicBool::new(false),
+            now_ms: AtomicI64::new(0),
+            state: Mutex::default(),
+        });
+        let open = || {
+            let db = Connection::open(file.unwrap_or(Path::new("")))?;
+            // Otherwise a misspelt "column" becomes text.
+            db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
+            db.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DDL, false)?;
+            math::register(&db)?;
+            db.create_module(c"topic", &TOPIC_MODULE, Some(AssertUnwindSafe(Arc::clone(&shared))))?;
+            functions::register(&db, &shared)?;
+            json_each::register(&db)?;
+            system_vtab::register(&db, &system_tables)?;
+            // Fails at once if it is no database.
+            db.query_row("select count(*) from sqlite_schema", [], |_| Ok(()))?;
+            Ok(db)
+        };
+        let db = open().map_err(|error: rusqlite::Error| match file {
+            Some(file) => format!("{}: {}", file.display(), error_message(&error)),
+            None => error_message(&error),
+        })?;
+        Ok(SqlSession {
+            catalogue: Catalogue::new(remote, Arc::clone(&shared)),
+            db,
+            shared,
+            system_tables,
+            _runtime: runtime,
+        })
+    }
+
+    /// Sets the source of the table `kafkarium_facts`.
+    pub fn set_event_source(&mut self, event_source: EventSource) {
+        self.system_tables.set_event_source(event_source);
+    }
+
+    /// Runs statements one after another and shows their results. Its [`QueryMonitor`] can end it early, with a partial result.
+    ///
+    /// # Errors
+    /// Why the first one that failed did.
+    pub fn run(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        self.run_checked(sql, rows, |_| true)
+    }
+
+    /// The same, but it refuses statements that change something.
+    ///
+    /// # Errors
+    /// Why the first one that failed did.
+    pub fn run_read_only(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+        self.run_checked(sql, rows, |statement| statement.readonly())
+    }
+
+    fn run_checked(
+        &mut self,
+        sql: &str,
+        rows: &mut dyn RowSink,
+        may_run: fn(&Statement<'_>) -> bool,
+    ) -> Result<(), QueryError> {
+        let mut batch = Batch::new(&self.db, sql);
+        while !self.shared.monitor.is_partial() {
+            self.system_tables.clear();
+            let Some(statement) = prepare(&mut batch, &self.db, sql, &mut self.catalogue)? else { break };
+            if !may_run(&statement) {
+                return Err(QueryError::Query(
+                    "this query is read-only: `kafkarium sql` writes to topics and tables".to_owned(),
+                ));
+            }
+            self.shared.begin_statement(sql);
+            self.catalogue.refresh_offsets().map_err(QueryError::Query)?;
+            let text = statement.expanded_sql().unwrap_or_default();
+            let mut materialized =
+                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalogue.tables(), &text)?;
+            let result = execute(statement, rows);
+            materialized.restore(&self.db)?;
+            if result.is_err() {
+                // Uncommitted records must not be committed later.
+                self.shared.begin_statement(sql);
+            }
+            result?;
+            if let Some(written) = self.shared.commit_writes().map_err(QueryError::Query)? {
+                rows.on_written(written);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The next statement, once every table that it names is there.
+fn prepare<'db>(
+    batch: &mut Batch<'db, '_>,
+    db: &'db Connection,
+    sql: &str,
+    catalogue: &mut Catalogue,
+) -> Result<Option<Statement<'db>>, QueryError> {
+    loop {
+        match batch.next() {
+            Ok(statement) => return Ok(statement),
+            Err(error) => catalogue.add_missing_table(db, sql, &error)?,
+        }
+    }
+}
+
+fn execute(mut statement: Statement<'_>, out: &mut dyn RowSink) -> Result<(), QueryError> {
+    let columns: Vec<String> = statement.column_names().map(str::to_owned).collect();
+    if !columns.is_empty() {
+        out.begin(&columns)?;
+    }
+    let mut rows = statement.query([])?;
+    while let Some(row) = rows.next()? {
+        let cells: rusqlite::Result<Vec<ValueRef<'_>>> = (0..columns.len()).map(|index| row.get_ref(index)).collect();
+        out.row(&cells?)?;
+    }
+    if !columns.is_empty() {
+        out.end()?;
+    }
+    Ok(())
+}

@@ -1,0 +1,166 @@
+//! A query that repeats while the console shows its result.
+//!
+//! Invariants: it changes nothing. The pause between two runs is several times as long as a run, so that a large topic
+//! is not read all the time. An error is shown with the last result, and the query repeats.
+
+use super::cell::{format_cell, to_number};
+use super::decoding;
+use super::system_tables::EventSource;
+use super::{QueryError, QueryMonitor, QueryProgress, RowSink, SqlSession, ValueRef, lock};
+use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
+use kafkarium_workload::Workload;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+/// Its name for brokers.
+const CLIENT_ID: &str = "kafkarium-console";
+/// The most rows of a result; a file can have more.
+pub const ROWS_MAX: usize = 1_000;
+/// A longer cell is cut, in characters.
+const CELL_MAX: usize = 2_000;
+/// The pause is this many times as long as the last run.
+const PAUSE_FACTOR: u32 = 4;
+
+#[derive(Debug, Default)]
+struct QueryResults {
+    result: Option<Arc<SqlResult>>,
+    result_count: u64,
+    /// The progress when the current run started; `None`: it pauses.
+    started_at: Option<QueryProgress>,
+}
+
+#[derive(Debug)]
+struct QueryShared {
+    monitor: Arc<QueryMonitor>,
+    is_cancelled: Arc<AtomicBool>,
+    results: Mutex<QueryResults>,
+    wakeup: Condvar,
+}
+
+/// A read-only query that a thread repeats until this handle is dropped.
+#[derive(Debug)]
+pub struct RepeatingQuery {
+    shared: Arc<QueryShared>,
+}
+
+impl RepeatingQuery {
+    /// Runs the query, and again after `rest` or later. Known schemas decode the records, and `event_source` returns
+    /// the events.
+    pub fn start(workload: &Workload, sql: &str, rest: Duration, event_source: EventSource) -> RepeatingQuery {
+        let (access, schemas) = (workload.access(CLIENT_ID), workload.schemas());
+        let is_cancelled = Arc::new(AtomicBool::new(false));
+        let monitor = Arc::new(QueryMonitor::new(Arc::clone(&is_cancelled)));
+        let shared = Arc::new(QueryShared { monitor, is_cancelled, results: Mutex::default(), wakeup: Condvar::new() });
+        let (of_thread, sql, decoding) = (Arc::clone(&shared), sql.to_owned(), decoding::decoder_for(schemas));
+        let run = move || {
+            let opened = SqlSession::open(access, None, decoding, Arc::clone(&of_thread.monitor));
+            match opened {
+                Ok(mut session) => {
+                    session.set_event_source(event_source);
+                    of_thread.run(&mut session, &sql, rest);
+                }
+                Err(problem) => of_thread.publish(SqlResult { problem, ..SqlResult::default() }),
+            }
+        };
+        let thread = thread::Builder::new().name("sql".to_owned()).spawn(run);
+        if let Err(error) = thread {
+            shared.publish(SqlResult { problem: error.to_string(), ..SqlResult::default() });
+        }
+        RepeatingQuery { shared }
+    }
+
+    /// The last result, and the progress of the current run.
+    pub fn state(&self) -> SqlState {
+        let results = lock(&self.shared.results);
+        let percent = results.started_at.map(|before| {
+            let now = self.shared.monitor.progress();
+            let (done, total) = (now.done - before.done, now.total - before.total);
+            done.min(total) * 100 / total.max(1)
+        });
+        SqlState { result: results.result.clone(), result_count: results.result_count, percent }
+    }
+}
+
+impl Drop for RepeatingQuery {
+    fn drop(&mut self) {
+        self.shared.is_cancelled.store(true, Ordering::Release);
+        // The thread has seen the flag before its pause, or is woken.
+        drop(lock(&self.shared.results));
+        self.shared.wakeup.notify_all();
+    }
+}
+
+impl QueryShared {
+    fn run(&self, session: &mut SqlSession, sql: &str, rest: Duration) {
+        while !self.is_cancelled() {
+            let started = Instant::now();
+            let not_json = self.monitor.json_counts().1;
+            lock(&self.results).started_at = Some(self.monitor.progress());
+            let mut result = SqlResult::default();
+            let problem = match session.run_read_only(sql, &mut result) {
+                // It has enough rows.
+                Err(QueryError::Output(_)) | Ok(()) => String::new(),
+                Err(error) => error.to_string(),
+            };
+            if self.is_cancelled() {
+                return;
+            }
+            result.not_json = self.monitor.json_counts().1 - not_json;
+            if !problem.is_empty() {
+                let last = lock(&self.results).result.as_deref().cloned();
+                result = SqlResult { problem, ..last.unwrap_or_default() };
+            }
+            self.publish(result);
+            self.pause(rest.max(started.elapsed() * PAUSE_FACTOR));
+        }
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.is_cancelled.load(Ordering::Acquire)
+    }
+
+    fn publish(&self, result: SqlResult) {
+        let mut results = lock(&self.results);
+        (results.result, results.started_at) = (Some(Arc::new(result)), None);
+        results.result_count += 1;
+    }
+
+    fn pause(&self, time: Duration) {
+        let results = lock(&self.results);
+        let rested = self.wakeup.wait_timeout_while(results, time, |_| !self.is_cancelled());
+        drop(rested.unwrap_or_else(PoisonError::into_inner));
+    }
+}
+
+impl RowSink for SqlResult {
+    fn begin(&mut self, columns: &[String]) -> io::Result<()> {
+        *self = SqlResult { columns: columns.to_vec(), ..SqlResult::default() };
+        Ok(())
+    }
+
+    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+        if self.rows.len() == ROWS_MAX {
+            self.has_more = true;
+            return Err(io::Error::other("there are too many rows to show"));
+        }
+        let to_cell = |cell: &ValueRef<'_>| {
+            let mut text = format_cell(*cell);
+            if let Some((end, _)) = text.char_indices().nth(CELL_MAX) {
+                text.truncate(end);
+                text.push('…');
+            }
+            SqlCell { text, number: to_number(*cell) }
+        };
+        self.rows.push(cells.iter().map(to_cell).collect());
+        Ok(())
+    }
+
+    fn end(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn on_written(&mut self, _: u64) {}
+}

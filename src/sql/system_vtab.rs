@@ -1,0 +1,219 @@
+//! The tables about the cluster (`system_tables`) as virtual tables, which send their requests once, when a statement reads
+//! them.
+//!
+//! Invariant: a statement about one group or topic requests only that one; a statement about many requests all at once.
+
+use super::lock;
+use super::system_tables::{EventSource, RowSources, SystemTable, TABLES};
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_admin::tcp_transport::TcpTransport;
+use rusqlite::types::{Null, Value as Cell};
+use rusqlite::vtab::{
+    Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor, VTabKind,
+};
+use rusqlite::{Connection, Error, Result, ffi};
+use serde_json::Value;
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::ffi::{CStr, CString, c_int};
+use std::fmt;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex};
+
+const MODULE: Module<SystemVtab> = Module::read_only_module();
+/// After this many single requests, one request for all is cheaper.
+const SINGLE_REQUESTS_MAX: usize = 20;
+
+/// Rows as the cluster returns them.
+type JsonRows = Arc<Vec<Value>>;
+
+/// Fetches the rows of system tables, and caches them for one statement.
+pub(super) struct SystemTableCache {
+    access: ConnectionConfig,
+    event_source: Mutex<EventSource>,
+    remote: Mutex<Option<TcpTransport>>,
+    /// By table and by the one that was wanted.
+    responses: Mutex<BTreeMap<(&'static str, Option<String>), JsonRows>>,
+}
+
+impl fmt::Debug for SystemTableCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Teller").finish_non_exhaustive()
+    }
+}
+
+impl SystemTableCache {
+    pub fn new(access: ConnectionConfig) -> SystemTableCache {
+        let event_source: EventSource =
+            Arc::new(|_| Err("kafkarium_facts: no console has recorded this cluster".to_owned()));
+        SystemTableCache {
+            access,
+            event_source: Mutex::new(event_source),
+            remote: Mutex::default(),
+            responses: Mutex::default(),
+        }
+    }
+
+    /// Sets the source of the cluster's events.
+    pub fn set_event_source(&self, event_source: EventSource) {
+        *lock(&self.event_source) = event_source;
+    }
+
+    /// Forgets the responses, for another statement.
+    pub fn clear(&self) {
+        lock(&self.responses).clear();
+    }
+
+    fn fetch_rows(&self, table: &'static SystemTable, only: Option<String>) -> std::result::Result<JsonRows, String> {
+        let mut responses = lock(&self.responses);
+        let has_many_requests = responses.keys().filter(|(name, _)| *name == table.name).count() >= SINGLE_REQUESTS_MAX;
+        let only = only.filter(|_| !has_many_requests);
+        let found = responses.get(&(table.name, None)).or_else(|| responses.get(&(table.name, only.clone())));
+        if let Some(rows) = found {
+            return Ok(Arc::clone(rows));
+        }
+        let mut remote = lock(&self.remote);
+        if remote.is_none() {
+            *remote = Some(TcpTransport::open(self.access.clone()).map_err(|error| error.to_string())?);
+        }
+        let transport = remote.as_mut().expect("just opened");
+        let rows = Arc::new((table.fetch_rows)(
+            &mut RowSources { transport, events: &lock(&self.event_source) },
+            only.as_deref(),
+        )?);
+        responses.insert((table.name, only), Arc::clone(&rows));
+        Ok(rows)
+    }
+}
+
+/// Makes the tables known to a connection: [`add_table`] adds one.
+pub(super) fn register(db: &Connection, cache: &Arc<SystemTableCache>) -> Result<()> {
+    db.create_module(c"told", &MODULE, Some(AssertUnwindSafe(Arc::clone(cache))))
+}
+
+/// Adds the table of a name; nothing if there is none.
+pub(super) fn add_table(db: &Connection, name: &str) -> Result<()> {
+    let table = TABLES.iter().find(|table| table.name.eq_ignore_ascii_case(name));
+    table.map_or(Ok(()), |table| db.execute_batch(&format!("create virtual table temp.{} using told", table.name)))
+}
+
+/// The virtual table of a system table.
+#[repr(C)]
+struct SystemVtab {
+    /// SQLite's own part; it has to be the first.
+    base: ffi::sqlite3_vtab,
+    table: &'static SystemTable,
+    cache: Arc<SystemTableCache>,
+}
+
+// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
+unsafe impl Send for SystemVtab {}
+
+// SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
+unsafe impl VTab for SystemVtab {
+    type Aux = AssertUnwindSafe<Arc<SystemTableCache>>;
+    type Cursor<'a> = SystemCursor;
+
+    fn connect(
+        _db: &mut VTabConnection,
+        cache: Option<&AssertUnwindSafe<Arc<SystemTableCache>>>,
+        _module: &str,
+        _database: &str,
+        name: &str,
+        _arguments: &[&str],
+    ) -> Result<(Cow<'static, CStr>, SystemVtab)> {
+        let table = TABLES.iter().find(|table| table.name == name);
+        let table = table.ok_or_else(|| Error::ModuleError(format!("no table has the name {name}")))?;
+        let columns = table.columns.iter().map(|column| format!("\"{column}\"")).collect::<Vec<_>>().join(", ");
+        let declaration = CString::new(format!("create table told ({columns})")).expect("no name has a zero in it");
+        let cache = Arc::clone(cache.expect("the module is registered with it"));
+        Ok((Cow::Owned(declaration), SystemVtab { base: ffi::sqlite3_vtab::default(), table, cache }))
+    }
+
+    fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
+        let by = self.table.filter_column.and_then(|by| self.table.columns.iter().position(|column| *column == by));
+        let is_it = |column: c_int| by.is_some_and(|by| usize::try_from(column) == Ok(by));
+        let constraint = info.constraints().position(|condition| {
+            let is_equal = condition.operator() == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
+            condition.is_usable() && is_equal && is_it(condition.column())
+        });
+        if let Some(index) = constraint {
+            info.constraint_usage(index).set_argv_index(1);
+        }
+        info.set_estimated_cost(if constraint.is_some() { 100.0 } else { 10_000.0 });
+        info.set_estimated_rows(if constraint.is_some() { 10 } else { 1_000 });
+        Ok(true)
+    }
+
+    fn open(&self) -> Result<SystemCursor> {
+        let (table, cache) = (self.table, Arc::clone(&self.cache));
+        Ok(SystemCursor { base: ffi::sqlite3_vtab_cursor::default(), table, cache, rows: JsonRows::default(), at: 0 })
+    }
+}
+
+impl CreateVTab for SystemVtab {
+    const KIND: VTabKind = VTabKind::Default;
+}
+
+/// A position in the rows.
+#[repr(C)]
+struct SystemCursor {
+    /// SQLite's own part; it has to be the first.
+    base: ffi::sqlite3_vtab_cursor,
+    table: &'static SystemTable,
+    cache: Arc<SystemTableCache>,
+    rows: JsonRows,
+    at: usize,
+}
+
+/// A cell as `->>` gives it.
+fn json_to_cell(value: &Value) -> Cell {
+    match value {
+        Value::Null => Cell::Null,
+        Value::Bool(value) => Cell::Integer((*value).into()),
+        Value::Number(number) => match number.as_i64() {
+            Some(number) => Cell::Integer(number),
+            None => Cell::Real(number.as_f64().unwrap_or_default()),
+        },
+        Value::String(text) => Cell::Text(text.clone()),
+        other => Cell::Text(other.to_string()),
+    }
+}
+
+// SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
+unsafe impl VTabCursor for SystemCursor {
+    fn filter(&mut self, _number: c_int, _codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
+        // What is no text is compared by SQLite, which tries the condition again.
+        let only = match values.is_empty() {
+            true => None,
+            false => values
+                .get::<Cell>(0)
+                .ok()
+                .and_then(|value| if let Cell::Text(text) = value { Some(text) } else { None }),
+        };
+        self.rows = self.cache.fetch_rows(self.table, only).map_err(Error::ModuleError)?;
+        self.at = 0;
+        Ok(())
+    }
+
+    fn next(&mut self) -> Result<()> {
+        self.at += 1;
+        Ok(())
+    }
+
+    fn eof(&self) -> bool {
+        self.at >= self.rows.len()
+    }
+
+    fn column(&self, context: &mut Context, column: c_int) -> Result<()> {
+        let name = usize::try_from(column).ok().and_then(|index| self.table.columns.get(index));
+        match name.and_then(|name| self.rows[self.at].get(name)) {
+            Some(value) => context.set_result(json_to_cell(value)),
+            None => context.set_result(Null),
+        }
+    }
+
+    fn rowid(&self) -> Result<i64> {
+        Ok(i64::try_from(self.at).unwrap_or(i64::MAX))
+    }
+}

@@ -1,0 +1,325 @@
+//! A topic as a virtual table of SQLite: `partition, offset, timestamp, key, value, headers, topic`.
+//!
+//! A query that reads the topic once gets its records directly from the cluster. For a join that reads it repeatedly,
+//! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
+
+use super::decoding::{self, Cell, RecordPart};
+use super::range::{self, ScanRange};
+use super::spool::{Spool, SpoolPosition};
+use super::topic_reader::TopicReader;
+use super::{SessionShared, lock, writer};
+use bytes::Bytes;
+use kafkarium_protocol::records::Record;
+use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
+use rusqlite::ffi;
+use rusqlite::types::{Value, ValueRef};
+use rusqlite::vtab::{
+    Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Inserts, UpdateVTab, Updates, VTab, VTabConnection,
+    VTabCursor, VTabKind,
+};
+use rusqlite::{Error, Result};
+use std::borrow::Cow;
+use std::cell::Cell as Flag;
+use std::ffi::{CStr, c_int};
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, Mutex};
+
+/// The columns, in the order of the numbers below.
+const DECLARATION: &CStr = c"create table topic (\"partition\" integer, \"offset\" integer, \"timestamp\" integer, \"key\" text, \"value\" text, \
+    \"headers\" text, \"topic\" text)";
+const KEY_COLUMN: i32 = 3;
+const HEADERS_COLUMN: i32 = 5;
+/// Marks a condition on the key, whose value another table of a join gives.
+const BY_KEY: [char; 2] = ['k', '='];
+/// The flag that headers are wanted.
+const NEEDS_HEADERS: c_int = 1;
+
+fn module_error(reason: impl Into<String>) -> Error {
+    Error::ModuleError(reason.into())
+}
+
+/// A record, as far as a query wants it.
+#[derive(Debug)]
+pub(super) struct RecordRow {
+    partition: i32,
+    offset: i64,
+    timestamp: i64,
+    key: Option<Bytes>,
+    value: Option<Bytes>,
+    headers: Option<String>,
+    /// Whether its value was checked for JSON.
+    is_json_checked: Flag<bool>,
+}
+
+impl RecordRow {
+    /// A row of what a record has.
+    pub fn new(
+        partition: i32,
+        offset: i64,
+        timestamp: i64,
+        key: Option<Bytes>,
+        value: Option<Bytes>,
+        headers: Option<String>,
+    ) -> RecordRow {
+        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: Flag::new(false) }
+    }
+
+    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> RecordRow {
+        let headers = if needs_headers { decoding::headers_to_json(&record.headers) } else { None };
+        RecordRow::new(partition, record.offset, record.timestamp, record.key, record.value, headers)
+    }
+}
+
+#[repr(C)]
+pub(super) struct TopicTable {
+    /// SQLite's own part; it has to be the first.
+    base: ffi::sqlite3_vtab,
+    topic: Arc<str>,
+    shared: Arc<SessionShared>,
+}
+
+// SAFETY: the pointers in SQLite's part are its own, and go where the connection goes, which is on one thread at a time.
+unsafe impl Send for TopicTable {}
+
+// SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
+unsafe impl VTab for TopicTable {
+    type Aux = AssertUnwindSafe<Arc<SessionShared>>;
+    type Cursor<'a> = TopicCursor;
+
+    fn connect(
+        _db: &mut VTabConnection,
+        shared: Option<&AssertUnwindSafe<Arc<SessionShared>>>,
+        _module: &str,
+        _database: &str,
+        table: &str,
+        _arguments: &[&str],
+    ) -> Result<(Cow<'static, CStr>, TopicTable)> {
+        let shared = Arc::clone(shared.expect("the module is registered with it"));
+        Ok((Cow::Borrowed(DECLARATION), TopicTable { base: ffi::sqlite3_vtab::default(), topic: table.into(), shared }))
+    }
+
+    fn best_index(&self, info: &mut IndexInfo) -> Result<bool> {
+        // A topic may be empty when a continuous query is prepared.
+        let mut rows = self.shared.row_estimate(&self.topic).max(1_000) as f64;
+        let mut cost = rows + 1_000.0;
+        let constraints: Vec<(usize, i32, IndexConstraintOp)> = info
+            .constraints()
+            .enumerate()
+            .filter(|(_, condition)| condition.is_usable())
+            .map(|(index, condition)| (index, condition.column(), condition.operator()))
+            .collect();
+        let (mut codes, mut last) = (String::new(), 0);
+        for (index, column, operator) in constraints {
+            let is_equal = operator == IndexConstraintOp::SQLITE_INDEX_CONSTRAINT_EQ;
+            let is_in = is_equal && info.is_in_constraint(index)?;
+            let mut code = range::encode_constraint(column, &operator);
+            // A known key is compared while reading; the key of a join needs an index.
+            if column == KEY_COLUMN
+                && is_equal
+                && !is_in
+                && !codes.contains(BY_KEY[0])
+                && info.rhs_value(index)?.is_none()
+            {
+                code = (info.collation(index)? == "BINARY").then_some(BY_KEY);
+            }
+            let Some(mut code) = code else { continue };
+            if is_in {
+                info.set_in_constraint(index, true)?;
+                code[1] = '*';
+            }
+            (rows, cost) = match code {
+                BY_KEY => ((rows / 1_000.0).max(1.0), 20.0),
+                ['o', '='] => (1.0, cost.min(1_000.0)),
+                _ => (rows / 3.0, cost / 3.0 + 500.0),
+            };
+            codes.extend(code);
+            last += 1;
+            info.constraint_usage(index).set_argv_index(last);
+        }
+        // With the topic: a plan has other names for it.
+        info.set_idx_str(&format!("{codes} {}", self.topic))?;
+        info.set_idx_num(if info.col_used() & (1 << HEADERS_COLUMN) == 0 { 0 } else { NEEDS_HEADERS });
+        info.set_estimated_rows((rows as i64).max(1));
+        info.set_estimated_cost(cost);
+        Ok(true)
+    }
+
+    fn open(&self) -> Result<TopicCursor> {
+        Ok(TopicCursor {
+            base: ffi::sqlite3_vtab_cursor::default(),
+            topic: Arc::clone(&self.topic),
+            shared: Arc::clone(&self.shared),
+            source: RowSource::Empty,
+            needs_headers: false,
+            scan_count: 0,
+            rows: Vec::new(),
+            row: None,
+        })
+    }
+}
+
+impl CreateVTab for TopicTable {
+    const KIND: VTabKind = VTabKind::Default;
+}
+
+impl UpdateVTab for TopicTable {
+    fn delete(&mut self, _row: ValueRef<'_>) -> Result<()> {
+        Err(module_error(format!(
+            "records of {} cannot be deleted one by one: insert a null value for their key",
+            self.topic
+        )))
+    }
+
+    fn insert(&mut self, values: &Inserts<'_>) -> Result<i64> {
+        // Behind the old and the new row number come the columns.
+        let cells: Vec<ValueRef<'_>> = values.iter().skip(2).collect();
+        let record = writer::row_to_record(&self.topic, &cells).map_err(module_error)?;
+        self.shared.write(record).map_err(module_error)?;
+        Ok(0)
+    }
+
+    fn update(&mut self, _values: &Updates<'_>) -> Result<()> {
+        Err(module_error(format!("records of {} do not change: insert new ones", self.topic)))
+    }
+}
+
+/// Where rows come from.
+#[derive(Debug)]
+enum RowSource {
+    Empty,
+    Cluster(TopicReader),
+    Spooled(Arc<Mutex<Spool>>, SpoolPosition),
+}
+
+/// A cursor over the records of a topic.
+#[repr(C)]
+pub(super) struct TopicCursor {
+    /// SQLite's own part; it has to be the first.
+    base: ffi::sqlite3_vtab_cursor,
+    topic: Arc<str>,
+    shared: Arc<SessionShared>,
+    source: RowSource,
+    needs_headers: bool,
+    /// How many scans this cursor has started.
+    scan_count: u32,
+    /// Rows that were read and not returned yet, the last first.
+    rows: Vec<RecordRow>,
+    row: Option<RecordRow>,
+}
+
+impl TopicCursor {
+    /// The part of the topic that conditions leave, and the key that a join wants.
+    fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(ScanRange, Option<Value>)> {
+        let (mut range, mut key) = (ScanRange::default(), None);
+        let signs: Vec<char> = codes.split(' ').next().unwrap_or_default().chars().collect();
+        for (index, code) in signs.chunks_exact(2).enumerate() {
+            let code = [code[0], code[1]];
+            if code == BY_KEY {
+                key = Some(values.get::<Value>(index)?);
+            } else if code[1] == '*' {
+                let mut numbers = Vec::new();
+                let mut each = values.in_values(index)?;
+                let mut all_integers = true;
+                while let Some(value) = each.next()? {
+                    match value.get_raw() {
+                        ValueRef::Integer(number) => numbers.push(number),
+                        ValueRef::Null => {}
+                        _ => all_integers = false,
+                    }
+                }
+                if all_integers {
+                    range.apply_in_constraint(code[0], &numbers);
+                }
+            } else {
+                let value = values.iter().nth(index).unwrap_or(ValueRef::Null);
+                range.apply_constraint(code, value).map_err(module_error)?;
+            }
+        }
+        Ok((range, key))
+    }
+
+    fn cell<'a>(&self, part: RecordPart, bytes: Option<&'a [u8]>) -> Cell<'a> {
+        bytes.map_or(Cell::Null, |bytes| self.shared.decoder.decode(&self.topic, part, bytes))
+    }
+
+    fn fetch(&mut self) -> std::result::Result<(), String> {
+        let needs_headers = self.needs_headers;
+        self.rows = match &mut self.source {
+            RowSource::Empty => Vec::new(),
+            RowSource::Cluster(feed) => match feed.next()? {
+                Some((partition, records)) => {
+                    records.into_iter().map(|record| RecordRow::from_record(partition, record, needs_headers)).collect()
+                }
+                None => Vec::new(),
+            },
+            RowSource::Spooled(spool, position) => lock(spool).next_page(position)?,
+        };
+        self.rows.reverse();
+        Ok(())
+    }
+}
+
+// SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
+unsafe impl VTabCursor for TopicCursor {
+    fn filter(&mut self, flags: c_int, codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
+        let codes = codes.map(CStr::to_str).transpose()?;
+        let (range, key) = TopicCursor::parse_constraints(codes.unwrap_or_default(), values)?;
+        self.needs_headers = flags & NEEDS_HEADERS != 0;
+        self.scan_count += 1;
+        self.rows.clear();
+        self.source = match self.shared.record_override(&self.topic) {
+            Some(records) => {
+                let row = |(partition, record): &(i32, Record)| {
+                    RecordRow::from_record(*partition, record.clone(), self.needs_headers)
+                };
+                self.rows = records.iter().rev().map(row).collect();
+                RowSource::Empty
+            }
+            None if key == Some(Value::Null) => RowSource::Empty,
+            None if key.is_some() || self.scan_count > 1 => {
+                RowSource::Spooled(self.shared.spool(&self.topic).map_err(module_error)?, SpoolPosition { key, row: 0 })
+            }
+            None => RowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
+        };
+        self.next()
+    }
+
+    fn next(&mut self) -> Result<()> {
+        if self.rows.is_empty() {
+            self.fetch().map_err(module_error)?;
+        }
+        self.row = self.rows.pop();
+        if self.row.is_some() {
+            self.shared.monitor.count_record();
+        }
+        Ok(())
+    }
+
+    fn eof(&self) -> bool {
+        self.row.is_none()
+    }
+
+    fn column(&self, context: &mut Context, column: c_int) -> Result<()> {
+        let Some(row) = &self.row else { return context.set_result(rusqlite::types::Null) };
+        match column {
+            0 => context.set_result(row.partition),
+            1 => context.set_result(row.offset),
+            2 => context.set_result(row.timestamp),
+            KEY_COLUMN => context.set_result(self.cell(RecordPart::Key, row.key.as_deref())),
+            4 => {
+                let cell = self.cell(RecordPart::Value, row.value.as_deref());
+                if self.shared.reads_json() && !row.is_json_checked.replace(true) {
+                    decoding::check_json(&cell, &self.shared.monitor);
+                }
+                context.set_result(cell)
+            }
+            HEADERS_COLUMN => context.set_result(row.headers.as_deref()),
+            _ => context.set_result(&*self.topic),
+        }
+    }
+
+    fn rowid(&self) -> Result<i64> {
+        let row_id = |row: &RecordRow| (i64::from(row.partition) << 44) ^ row.offset;
+        Ok(self.row.as_ref().map_or(0, row_id))
+    }
+}

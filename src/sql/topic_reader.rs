@@ -1,0 +1,200 @@
+//! Provides the records of a topic to SQLite: a task reads ahead into a channel.
+//!
+//! Invariants: it ends at the offsets that were the end when the query started. The amount of buffered data is bounded.
+
+use super::monitor::QueryMonitor;
+use super::range::ScanRange;
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_client::consumer::{Consumer, ConsumerBatch, ConsumerOptions, StartOffset};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_protocol::records::{self, Record};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::task::AbortHandle;
+
+/// The most fetch responses that are buffered.
+const CHANNEL_CAPACITY: usize = 2;
+/// The most bytes of a fetch response.
+const FETCH_MAX_BYTES: u32 = 4 << 20;
+/// How long one poll may wait, and how often the reader checks for cancellation.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+/// The brokers count as silent after this long without a byte.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Where partitions begin, and where they end for a query.
+pub type OffsetBounds = BTreeMap<TopicPartition, (i64, i64)>;
+
+/// What is read of a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct PartitionScan {
+    start: StartOffset,
+    from: i64,
+    to: i64,
+    /// The next offset to read.
+    position: i64,
+}
+
+/// Reads a range of a topic for a query, with a task that fetches ahead.
+#[derive(Debug)]
+pub struct TopicReader {
+    responses: mpsc::Receiver<Result<Vec<ConsumerBatch>, String>>,
+    task: AbortHandle,
+    /// Batches that were taken, the last first.
+    batches: Vec<ConsumerBatch>,
+    ends: BTreeMap<TopicPartition, i64>,
+    since_ms: i64,
+    monitor: Arc<QueryMonitor>,
+}
+
+impl Drop for TopicReader {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+fn scans(ends: &OffsetBounds, range: &ScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
+    let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
+        let (from, to) = (range.offsets.from.max(*first), range.offsets.to.min(*end));
+        let is_timed = range.since_ms > 0 && from == *first;
+        let start = if is_timed { StartOffset::Timestamp(range.since_ms) } else { StartOffset::Offset(from) };
+        let is_wanted = range.has_partition(partition.partition) && from < to;
+        is_wanted.then(|| (partition.clone(), PartitionScan { start, from, to, position: from }))
+    };
+    ends.iter().filter_map(scan).collect()
+}
+
+impl TopicReader {
+    /// Starts to read partitions within a range.
+    pub fn open(
+        runtime: &Handle,
+        access: ConnectionConfig,
+        ends: &OffsetBounds,
+        range: &ScanRange,
+        monitor: &Arc<QueryMonitor>,
+    ) -> TopicReader {
+        let scans = scans(ends, range);
+        monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
+        let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
+        let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
+        let task = runtime.spawn(read(access, scans, sender, Arc::clone(monitor))).abort_handle();
+        TopicReader {
+            responses,
+            task,
+            batches: Vec::new(),
+            ends,
+            since_ms: range.since_ms,
+            monitor: Arc::clone(monitor),
+        }
+    }
+
+    /// The next records, those of one partition in their order, with its number; `None` behind the last. Waits for them.
+    ///
+    /// # Errors
+    /// Why nothing more can be read.
+    pub fn next(&mut self) -> Result<Option<(i32, Vec<Record>)>, String> {
+        loop {
+            if self.monitor.should_stop() {
+                return Ok(None);
+            }
+            let Some(read) = self.batches.pop() else {
+                match self.responses.blocking_recv() {
+                    None => return Ok(None),
+                    Some(response) => self.batches = response?,
+                }
+                self.batches.reverse();
+                continue;
+            };
+            let header = &read.batch.header;
+            if self.since_ms > 0 && header.max_timestamp < self.since_ms {
+                continue;
+            }
+            let decode_error = |error| format!("{} at {}: {error}", read.partition, header.base_offset);
+            let mut records = records::decode(&read.batch).map_err(decode_error)?;
+            let end = self.ends.get(&read.partition).copied().unwrap_or(0);
+            records.retain(|record| (read.from..end).contains(&record.offset));
+            if !records.is_empty() {
+                return Ok(Some((read.partition.partition, records)));
+            }
+        }
+    }
+}
+
+/// Reads every lane to its end, and waits while its records are not taken.
+async fn read(
+    access: ConnectionConfig,
+    mut scans: BTreeMap<TopicPartition, PartitionScan>,
+    sender: mpsc::Sender<Result<Vec<ConsumerBatch>, String>>,
+    monitor: Arc<QueryMonitor>,
+) {
+    let options = ConsumerOptions {
+        read_committed: true,
+        raw_batches: true,
+        max_bytes: FETCH_MAX_BYTES,
+        ..ConsumerOptions::default()
+    };
+    let mut driver = ClientDriver::open(Consumer::unassigned(options), access);
+    scans.iter().for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
+    let mut last_received = (0, Instant::now());
+    while !scans.is_empty() && !monitor.should_stop() {
+        driver.step(POLL_TIMEOUT).await;
+        let batches = driver.client.take_batches();
+        if !batches.is_empty() && sender.send(Ok(batches)).await.is_err() {
+            return;
+        }
+        if let Some(reason) = driver.client.take_errors().into_iter().next() {
+            let _ = sender.send(Err(reason)).await;
+            return;
+        }
+        if driver.received_bytes() != last_received.0 {
+            last_received = (driver.received_bytes(), Instant::now());
+        } else if last_received.1.elapsed() > IDLE_TIMEOUT {
+            let reason = driver.last_failure().unwrap_or("no leader answers").to_owned();
+            let _ =
+                sender.send(Err(format!("no broker has answered for {} s: {reason}", IDLE_TIMEOUT.as_secs()))).await;
+            return;
+        }
+        for (partition, scan) in &mut scans {
+            let at =
+                driver.client.position(partition).map_or(scan.position, |(next, _)| next.clamp(scan.position, scan.to));
+            monitor.add_done_offsets((at - scan.position).unsigned_abs());
+            scan.position = at;
+        }
+        let is_read = |(partition, scan): (&TopicPartition, &PartitionScan)| {
+            (scan.position >= scan.to).then(|| partition.clone())
+        };
+        for partition in scans.iter().filter_map(is_read).collect::<Vec<_>>() {
+            driver.client.revoke(&partition);
+            scans.remove(&partition);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rusqlite::types::ValueRef;
+
+    #[test]
+    fn only_what_conditions_leave_is_read() {
+        let at = |partition| TopicPartition::new("orders", partition);
+        let ends: OffsetBounds = [(at(0), (10, 100)), (at(1), (0, 50)), (at(2), (7, 7))].into();
+        let mut range = ScanRange::default();
+        let all = scans(&ends, &range);
+        assert_eq!(all.keys().cloned().collect::<Vec<_>>(), [at(0), at(1)], "an empty one is not asked for");
+        assert_eq!((all[&at(0)].start, all[&at(0)].to), (StartOffset::Offset(10), 100));
+        range.apply_constraint(['t', '>'], ValueRef::Integer(5_000)).expect("a number");
+        assert_eq!(scans(&ends, &range)[&at(1)].start, StartOffset::Timestamp(5_001));
+        range.apply_constraint(['o', ']'], ValueRef::Integer(60)).expect("a number");
+        let some = scans(&ends, &range);
+        assert_eq!(some.keys().cloned().collect::<Vec<_>>(), [at(0)]);
+        assert_eq!(
+            some[&at(0)].start,
+            StartOffset::Offset(60),
+            "an offset is nearer than a time that may be before it"
+        );
+    }
+}

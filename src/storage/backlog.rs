@@ -1,0 +1,504 @@
+//! The journal's files, and the writes in them that are not in the database yet.
+//!
+//! Writes are collected in segments of the size of one flush. Clients come first: a load is acknowledged at the speed of
+//! the journal, and flushes get the time that it leaves (`load_meter.rs`). In a flood full segments wait until its end, or until
+//! the journal has no more room. Meanwhile they are synced one at a time, and clients wait if that falls behind.
+//!
+//! Segments whose batches are mostly deleted are flushed at once, because that costs little and frees their files:
+//! overwriting a file takes less than half the time of filling a new one. In a long load synced segments leave the page
+//! cache, whose memory the next ones reuse.
+//!
+//! Invariants: segments are flushed and synced in the order of their writes. A sync for votes and metadata covers all
+//! of them, in any segment, and waits only for the records around them.
+//!
+//! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
+
+use crate::faults::StoreShared;
+use crate::files;
+use crate::full_segment::{FullSegment, PendingFlush, SegmentWrites, op_bytes};
+use crate::journal::{RecordEncoder, Segment, SegmentFile};
+use crate::load_meter::{LOAD_WINDOW, LoadLevel, LoadMeter};
+use crate::tail::OpNumber;
+use crate::{StoreOptions, lock_unpoisoned};
+use kafkarium_engine::io::StorageOp;
+use kafkarium_protocol::ids::LogId;
+use std::collections::{HashMap, VecDeque};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+/// Spare files that a broker keeps for reuse without a load.
+const SPARE_SEGMENTS: usize = 3;
+/// Writes that are already synced in the journal wait so many times longer for their flush: nothing depends on it, and
+/// an idle broker rests.
+const SYNCED_FLUSH_FACTOR: u32 = 30;
+/// Spare files can use one in so many free bytes of the disk, which all brokers share.
+const SPARE_DISK_DIVISOR: u64 = 16;
+/// So many waiting segments are open for readers. A reader opens others itself.
+const OPEN_SEGMENTS: usize = 48;
+/// The most segments in one flush.
+const FLUSH_SEGMENTS: usize = 32;
+
+/// What has to be synced before a write counts as safe.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SyncScope {
+    /// Nothing: the operating system has it.
+    Nothing,
+    /// All votes and metadata up to here.
+    Votes,
+    /// Everything up to here.
+    Everything,
+}
+
+/// A task that follows writes to the journal.
+#[derive(Debug)]
+pub enum JournalTask {
+    /// Write to the database.
+    Flush(PendingFlush),
+    /// Sync a full segment.
+    Sync {
+        /// The number of its first write.
+        first_op: OpNumber,
+        file: Arc<SegmentFile>,
+        /// Whether it leaves the page cache afterwards.
+        evicts: bool,
+    },
+    /// Delete spare files.
+    Remove(Vec<PathBuf>),
+}
+
+/// What is due next.
+enum DueTask {
+    Flush,
+    Sync,
+    Remove,
+    /// To check again.
+    Nothing,
+}
+
+/// A broker's write-ahead journal: the current segment, the full segments that wait for a flush, and spare files.
+#[derive(Debug)]
+pub struct Journal {
+    directory: PathBuf,
+    current: Segment,
+    /// The writes in the current segment.
+    ops: Vec<StorageOp>,
+    bytes: u64,
+    first_write_at: Option<Instant>,
+    /// Full segments, oldest first.
+    full_segments: VecDeque<FullSegment>,
+    full_bytes: u64,
+    /// Whether all waiting segments are being flushed, one after another.
+    is_draining: bool,
+    /// When the last flush ended, and how long it took.
+    last_flush: (Instant, Duration),
+    pace: LoadMeter,
+    /// How many of the full segments, from the oldest on, are known to be synced.
+    synced_count: usize,
+    /// The last write before the store was opened.
+    opened_op: OpNumber,
+    /// Unused files, for reuse.
+    spare_files: Vec<PathBuf>,
+    /// How many of them the disk has room for.
+    spare_max: usize,
+    /// When the last segment became full: more than [`SPARE_SEGMENTS`] are kept for a while after that.
+    filled_at: Instant,
+    encoder: RecordEncoder,
+    generation: u64,
+    /// The number of the last write in the journal.
+    last_op: OpNumber,
+}
+
+impl Journal {
+    /// A journal that continues in a new segment after those in `full_segments`. `last_of_logs` has their last write to each log.
+    pub fn new(
+        directory: PathBuf,
+        current: Segment,
+        generation: u64,
+        full_segments: VecDeque<FullSegment>,
+        last_op: OpNumber,
+        last_of_logs: HashMap<LogId, OpNumber>,
+    ) -> Journal {
+        let now = Instant::now();
+        Journal {
+            directory,
+            current,
+            ops: Vec::new(),
+            bytes: 0,
+            first_write_at: None,
+            full_bytes: full_segments.iter().map(|waiting| waiting.bytes).sum(),
+            synced_count: full_segments.iter().take_while(|waiting| waiting.segment.is_synced()).count(),
+            full_segments,
+            is_draining: false,
+            last_flush: (now, Duration::ZERO),
+            pace: LoadMeter::new(now),
+            opened_op: last_op,
+            spare_files: Vec::new(),
+            spare_max: SPARE_SEGMENTS,
+            filled_at: now,
+            encoder: RecordEncoder::new(last_of_logs),
+            generation,
+            last_op,
+        }
+    }
+
+    /// Appends writes and remembers them for the flush.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn append(
+        &mut self,
+        ops: Vec<StorageOp>,
+        sync: SyncScope,
+        options: &StoreOptions,
+        shared: &StoreShared,
+    ) -> io::Result<()> {
+        shared.check_writes()?;
+        if ops.is_empty() {
+            // A segment without writes would have the same first number as the next, and its removal would hide that one.
+            return self.sync(sync, shared);
+        }
+        if self.bytes >= options.flush_bytes {
+            if self.full_bytes >= options.backlog_bytes {
+                // No more than is still free: flushes need room before they return any.
+                let least = options.backlog_bytes.saturating_mul(2);
+                let capacity = free_bytes(&self.directory) / u64::from(options.log_dirs);
+                shared.capacity_bytes.store(capacity.max(least), Ordering::Release);
+            }
+            self.rotate(shared)?;
+            self.filled_at = Instant::now();
+        }
+        self.current.append(&ops, &mut self.encoder)?;
+        shared.locations.add(self.current.first_op(), self.current.file(), self.encoder.payload_positions());
+        self.last_op += ops.len() as u64;
+        let (bytes, now) = (ops.iter().map(op_bytes).sum::<u64>(), Instant::now());
+        self.pace.record(now, bytes);
+        self.bytes += bytes;
+        self.ops.extend(ops);
+        shared.journaled_bytes.fetch_add(bytes, Ordering::Relaxed);
+        shared.journaled_op.store(self.last_op, Ordering::Release);
+        self.sync(sync, shared)?;
+        self.first_write_at.get_or_insert(now);
+        Ok(())
+    }
+
+    /// Whether no unsynced write waits for a flush: the next one makes the flush due earlier.
+    pub fn may_idle(&self) -> bool {
+        self.is_empty() || self.is_synced()
+    }
+
+    /// Whether nothing waits for a flush.
+    pub fn is_empty(&self) -> bool {
+        self.first_write_at.is_none() && self.full_segments.is_empty()
+    }
+
+    fn is_synced(&self) -> bool {
+        self.current.is_synced() && self.first_unsynced().is_none()
+    }
+
+    /// Bytes of batches that wait for a flush.
+    pub fn waiting_bytes(&self) -> u64 {
+        self.bytes + self.full_bytes
+    }
+
+    /// Syncs the required writes.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn sync(&mut self, what: SyncScope, shared: &StoreShared) -> io::Result<()> {
+        let sync = match what {
+            SyncScope::Nothing => return Ok(()),
+            SyncScope::Votes => Segment::sync_votes,
+            SyncScope::Everything => Segment::sync,
+        };
+        // The write that requires the sync is here.
+        self.current.sync()?;
+        for segment in lock_unpoisoned(&shared.flushing).iter_mut() {
+            sync(segment)?;
+        }
+        for segment in self.segments_mut() {
+            sync(segment)?;
+        }
+        shared.synced_op.fetch_max(self.last_op, Ordering::AcqRel);
+        self.advance_synced(shared);
+        Ok(())
+    }
+
+    /// When the next task is due, as far as is known now: a busy broker is checked again soon.
+    pub fn due_at(&mut self, options: &StoreOptions, shared: &StoreShared, now: Instant) -> Option<Instant> {
+        self.earliest_task(options, shared, now).map(|(at, _)| at)
+    }
+
+    fn earliest_task(
+        &mut self,
+        options: &StoreOptions,
+        shared: &StoreShared,
+        now: Instant,
+    ) -> Option<(Instant, DueTask)> {
+        let removal = match self.spare_files.len() {
+            ..=SPARE_SEGMENTS => None,
+            spare if spare > self.spare_max => Some((now, DueTask::Remove)),
+            _ => Some((self.filled_at + options.busy_interval, DueTask::Remove)),
+        };
+        let writes = self.next_write_task(options, shared, now);
+        // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
+        let (ended, took) = self.last_flush;
+        let freeing =
+            self.is_mostly_deleted(self.full_segments.len() / 2, shared).then_some((ended + took, DueTask::Flush));
+        // Of two tasks that are due, the first one is returned.
+        [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
+    }
+
+    /// The next flush or sync.
+    fn next_write_task(
+        &mut self,
+        options: &StoreOptions,
+        shared: &StoreShared,
+        now: Instant,
+    ) -> Option<(Instant, DueTask)> {
+        let since = self.full_segments.front().map(|waiting| waiting.since).or(self.first_write_at)?;
+        self.pace.record(now, shared.read_bytes.swap(0, Ordering::Relaxed));
+        let load = self.pace.load(options.flood_bytes);
+        shared.starts.mark_synced(shared.synced_op.load(Ordering::Acquire));
+        let flush_requested = shared.flush_requested.load(Ordering::Acquire);
+        // Half the interval, so that the task ends within it.
+        let half = options.busy_interval / 2;
+        let is_old = load != LoadLevel::Idle && now >= since + half;
+        self.is_draining |= flush_requested || is_old || self.waiting_bytes() >= options.backlog_bytes;
+        if flush_requested || self.is_mostly_deleted(0, shared) {
+            return Some((now, DueTask::Flush));
+        }
+        if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
+            return Some((now, DueTask::Sync));
+        }
+        let (ended, took) = self.last_flush;
+        let rested = load.pause_after(took).and_then(|rest| ended.checked_add(rest));
+        let flush = rested.filter(|_| self.is_draining).map(|at| (at, DueTask::Flush));
+        let sync = match load {
+            LoadLevel::Idle => {
+                let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
+                return flush.or(Some((since + options.flush_interval * factor, DueTask::Flush)));
+            }
+            // A flush usually comes first, and makes the sync unnecessary.
+            LoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
+            LoadLevel::Flood => self.unsynced_since().map(|since| since + half),
+        };
+        let tasks =
+            sync.map(|at| (at, DueTask::Sync)).into_iter().chain(flush).chain([(now + LOAD_WINDOW, DueTask::Nothing)]);
+        tasks.min_by_key(|(at, _)| now.max(*at))
+    }
+
+    /// Whether most batches of a waiting segment are deleted. The oldest segment is at 0.
+    fn is_mostly_deleted(&mut self, at: usize, shared: &StoreShared) -> bool {
+        self.full_segments.get_mut(at).is_some_and(|waiting| waiting.sparse_bytes(&shared.starts).is_some())
+    }
+
+    /// The next task, if one is due.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn take_due_task(
+        &mut self,
+        options: &StoreOptions,
+        shared: &StoreShared,
+        now: Instant,
+    ) -> io::Result<Option<JournalTask>> {
+        match self.earliest_task(options, shared, now).filter(|(at, _)| *at <= now).map(|(_, due)| due) {
+            Some(DueTask::Flush) => Ok(self.next_flush(options, shared)?.map(JournalTask::Flush)),
+            Some(DueTask::Sync) => {
+                if self.first_unsynced().is_none() {
+                    // Clients read much and write little.
+                    self.rotate(shared)?;
+                }
+                let evicts = self.full_bytes > options.cached_bytes;
+                Ok(self.first_unsynced().map(|FullSegment { segment, .. }| JournalTask::Sync {
+                    first_op: segment.first_op(),
+                    file: Arc::clone(segment.file()),
+                    evicts,
+                }))
+            }
+            Some(DueTask::Remove) => {
+                let kept = if self.spare_files.len() > self.spare_max { self.spare_max } else { SPARE_SEGMENTS };
+                Ok(Some(JournalTask::Remove(self.spare_files.split_off(kept))))
+            }
+            Some(DueTask::Nothing) | None => Ok(None),
+        }
+    }
+
+    /// When the oldest segment with unsynced writes got its first one.
+    fn unsynced_since(&self) -> Option<Instant> {
+        let current = self.first_write_at.filter(|_| !self.current.is_synced());
+        self.first_unsynced().map(|waiting| waiting.since).or(current)
+    }
+
+    /// The oldest full segment that is not known to be synced.
+    fn first_unsynced(&self) -> Option<&FullSegment> {
+        self.full_segments.get(self.synced_count)
+    }
+
+    /// Counts further synced segments, from the oldest on.
+    fn advance_synced(&mut self, shared: &StoreShared) {
+        while let Some(next) = self.first_unsynced().filter(|next| next.segment.is_synced()) {
+            self.subtract_unsynced(next, shared);
+            self.synced_count += 1;
+        }
+    }
+
+    /// Takes a segment out of [`StoreShared::unsynced_bytes`]. Those from before a restart are not in it: most are on the disk.
+    fn subtract_unsynced(&self, waiting: &FullSegment, shared: &StoreShared) {
+        if waiting.last_op > self.opened_op {
+            shared.unsynced_bytes.fetch_sub(waiting.bytes, Ordering::SeqCst);
+        }
+    }
+
+    /// The full segment that begins with a write is synced, and so is everything before it.
+    pub fn mark_synced(&mut self, first_op: OpNumber, shared: &StoreShared) {
+        let Ok(at) = self.full_segments.binary_search_by_key(&first_op, |waiting| waiting.segment.first_op()) else {
+            return;
+        };
+        self.full_segments[at].segment.mark_synced();
+        shared.synced_op.fetch_max(self.full_segments[at].last_op, Ordering::AcqRel);
+        self.advance_synced(shared);
+    }
+
+    /// Notes how long a flush took, for the rest after it.
+    pub fn record_flush(&mut self, took: Duration) {
+        self.last_flush = (Instant::now(), took);
+    }
+
+    /// Takes the oldest waiting segment, and further ones while all cost no more than a full one. Begins a new one if
+    /// only the current one has writes.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn next_flush(&mut self, options: &StoreOptions, shared: &StoreShared) -> io::Result<Option<PendingFlush>> {
+        let first_unsynced_start = || shared.starts.mark_synced(shared.synced_op.load(Ordering::Acquire));
+        if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
+            // One sync costs less than flushing the deleted batches.
+            self.sync(SyncScope::Votes, shared)?;
+            first_unsynced_start();
+        }
+        if self.full_segments.is_empty() && self.first_write_at.is_some() {
+            self.rotate(shared)?;
+        }
+        let (mut flush, mut cost) = (PendingFlush::default(), 0);
+        while flush.segments.len() < FLUSH_SEGMENTS
+            && let Some(mut next) = self.full_segments.pop_front()
+        {
+            let sparse = next.sparse_bytes(&shared.starts);
+            cost += sparse.unwrap_or(next.bytes);
+            if cost > options.flush_bytes && !flush.segments.is_empty() {
+                self.full_segments.push_front(next);
+                break;
+            }
+            match self.synced_count.checked_sub(1) {
+                Some(synced) => self.synced_count = synced,
+                None => self.subtract_unsynced(&next, shared),
+            }
+            flush.add(next, sparse.is_some());
+        }
+        self.advance_synced(shared);
+        self.full_bytes -= flush.bytes;
+        self.is_draining &= !self.full_segments.is_empty();
+        Ok((!flush.segments.is_empty()).then_some(flush))
+    }
+
+    /// The current segment is full; a new one begins.
+    fn rotate(&mut self, shared: &StoreShared) -> io::Result<()> {
+        self.generation += 1;
+        let reuse = self.spare_files.pop();
+        let next = Segment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
+        let (ops, since) = (std::mem::take(&mut self.ops), self.first_write_at.take().unwrap_or_else(Instant::now));
+        let mut waiting = FullSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
+        // The next to be flushed is kept in memory; others would wait there for too long.
+        if self.full_segments.is_empty() {
+            waiting.writes = SegmentWrites::InMemory(ops);
+        }
+        self.full_bytes += std::mem::take(&mut self.bytes);
+        shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
+        self.full_segments.push_back(waiting);
+        self.advance_synced(shared);
+        close_oldest_file(&self.full_segments);
+        Ok(())
+    }
+
+    /// Frees segments whose writes are all in the database.
+    pub fn retire(&mut self, segments: Vec<Segment>, options: &StoreOptions, shared: &StoreShared) {
+        for segment in segments {
+            shared.locations.remove(segment.first_op());
+            let path = segment.path().to_owned();
+            match segment.retire() {
+                Ok(path) => self.spare_files.push(path),
+                // A file that cannot be retired or removed does no harm: its writes are flushed, replay skips them.
+                Err(_) => drop(files::remove_file(&path)),
+            }
+        }
+        if self.spare_files.len() > SPARE_SEGMENTS {
+            let capacity = free_bytes(&self.directory) / SPARE_DISK_DIVISOR / u64::from(options.log_dirs);
+            let count = usize::try_from(capacity.min(options.spare_bytes) / options.flush_bytes).unwrap_or(usize::MAX);
+            self.spare_max = count.max(SPARE_SEGMENTS);
+        }
+    }
+
+    /// The segments, oldest first.
+    pub fn segments_mut(&mut self) -> impl Iterator<Item = &mut Segment> {
+        self.full_segments.iter_mut().map(|waiting| &mut waiting.segment).chain(std::iter::once(&mut self.current))
+    }
+
+    /// Removes the files that have no waiting writes, at a stop.
+    pub fn remove_unused_files(&mut self) {
+        let current = self.is_empty().then(|| self.current.path().to_owned());
+        for path in self.spare_files.drain(..).chain(current) {
+            drop(files::remove_file(&path));
+        }
+    }
+
+    /// The file with the newest record.
+    pub fn tail_path(&self) -> PathBuf {
+        self.current.path().to_owned()
+    }
+}
+
+/// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
+pub fn close_oldest_file(full: &VecDeque<FullSegment>) {
+    if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
+        full[at].segment.file().close();
+    }
+}
+
+/// The free space of the disk that holds a folder.
+fn free_bytes(directory: &Path) -> u64 {
+    // A disk that does not report its free space has enough.
+    rustix::fs::statvfs(directory).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::records::BatchBuilder;
+
+    #[test]
+    fn synced_segments_leave_the_page_cache_only_in_a_long_load() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let first = Segment::create(directory.path(), 1, 1, None).expect("a segment");
+        let mut journal = Journal::new(directory.path().to_owned(), first, 1, VecDeque::new(), 0, HashMap::new());
+        let limits =
+            StoreOptions { flush_bytes: 1, unsynced_bytes: 0, cached_bytes: 25_000, ..StoreOptions::default() };
+        let shared = StoreShared::default();
+        let mut evicted = Vec::new();
+        for _ in 0..5 {
+            let batch = BatchBuilder::new().value(1, &[7; 10_000]).build().expect("a batch");
+            let ops = vec![StorageOp::Append { log: LogId(0), batch }];
+            journal.append(ops, SyncScope::Nothing, &limits, &shared).expect("written");
+            let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
+            if let Some(JournalTask::Sync { first_op, file, evicts }) = task {
+                file.sync(evicts).expect("synced");
+                journal.mark_synced(first_op, &shared);
+                evicted.push(evicts);
+            }
+        }
+        assert_eq!(evicted, [false, false, true, true]);
+    }
+}

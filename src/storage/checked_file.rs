@@ -1,0 +1,272 @@
+//! The file below the database, with a checksum for each of its blocks, because redb does not check the pages that it
+//! reads. A block with a wrong checksum is returned as zeros, which redb reports as an invalid page
+//! (`StorageError::Corrupted`); all others stay readable.
+//!
+//! The checksums are in a file beside the database (`store.sums`): two copies of the database's first block, which is
+//! written in place, then pages of 1,023 checksums, each with its own checksum. A database without this file (of
+//! 0adaa24) is read as it is, and gets checksums for new writes.
+//!
+//! Invariants: a checksum is written before the database's first block refers to its block, so checksums match after
+//! any end of the process. A damaged page of checksums loses the protection, and no data.
+
+use crate::files::{self, DataFile};
+use crate::lock_unpoisoned;
+use redb::backends::FileBackend;
+use redb::{BackendError, StorageBackend};
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io;
+use std::ops::Bound;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+/// What a checksum covers, in bytes: redb's smallest page.
+const BLOCK_BYTES: usize = 4096;
+/// Checksums in a page; the last four bytes are the page's own.
+const SUMS_PER_PAGE: usize = BLOCK_BYTES / 4 - 1;
+const MAGIC: &[u8; 8] = b"kksums01";
+/// Mark, number, length and checksum come before a copy of the first block.
+const COPY_HEAD: usize = 24;
+const COPY_MAX: usize = BLOCK_BYTES - COPY_HEAD;
+/// The copies of the first block come before the checksums.
+const COPIES: usize = 2;
+
+/// A storage backend for redb that verifies a checksum for each block.
+#[derive(Debug)]
+pub struct CheckedFile {
+    file: FileBackend,
+    path: PathBuf,
+    sums_file: DataFile,
+    sums: Mutex<BlockChecksums>,
+}
+
+#[derive(Debug, Default)]
+struct BlockChecksums {
+    /// One per block; 0 if it is not known.
+    of_blocks: Vec<u32>,
+    /// Pages of checksums that their file does not have yet.
+    changed: BTreeSet<usize>,
+    /// They were written and not synced.
+    is_unsynced: bool,
+    /// The database's first block, and the number of its last copy.
+    first_block: Vec<u8>,
+    copy: u64,
+}
+
+impl CheckedFile {
+    /// Opens or creates a database's file and its checksums. Restores the first block from its copy if it is neither of the last two written.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn open(path: &Path) -> io::Result<CheckedFile> {
+        let (file, sums_file) = (DataFile::open_or_create(path)?, DataFile::open_or_create(&checksums_path(path))?);
+        let length = file.as_file().metadata()?.len();
+        let is_new = length == 0;
+        let mut sums = if is_new { BlockChecksums::default() } else { BlockChecksums::read(&sums_file, &file)? };
+        if is_new {
+            sums_file.set_len(0)?;
+        }
+        sums.of_blocks.resize(block_of(length), 0);
+        let file = FileBackend::new(file.as_file().try_clone()?).map_err(io::Error::other)?;
+        Ok(CheckedFile { file, path: path.to_owned(), sums_file, sums: Mutex::new(sums) })
+    }
+}
+
+/// The path of a database's checksums.
+pub fn checksums_path(database: &Path) -> PathBuf {
+    database.with_extension("sums")
+}
+
+impl BlockChecksums {
+    fn read(sums_file: &DataFile, file: &DataFile) -> io::Result<BlockChecksums> {
+        let bytes = read_all(sums_file.as_file())?;
+        let mut sums = BlockChecksums::default();
+        let mut copies: Vec<(u64, &[u8])> = bytes.chunks(BLOCK_BYTES).take(COPIES).filter_map(parse_copy).collect();
+        copies.sort_unstable();
+        if let Some((copy, newest)) = copies.last() {
+            let mut found = vec![0; newest.len()];
+            file.as_file().read_exact_at(&mut found, 0)?;
+            // The process may have ended between writing the copy and the block.
+            if !copies.iter().any(|(_, known)| found.starts_with(known)) {
+                file.write_all_at(newest, 0)?;
+            }
+            (sums.copy, sums.first_block) = (*copy, newest.to_vec());
+        }
+        for page in bytes.chunks_exact(BLOCK_BYTES).skip(COPIES) {
+            let (values, own) = page.split_at(SUMS_PER_PAGE * 4);
+            let is_intact = crc32c::crc32c(values).to_le_bytes() == own;
+            let value = |bytes: &[u8]| u32::from_le_bytes(bytes.try_into().expect("four bytes"));
+            sums.of_blocks.extend(values.chunks_exact(4).map(|bytes| if is_intact { value(bytes) } else { 0 }));
+        }
+        Ok(sums)
+    }
+
+    fn set(&mut self, offset: u64, data: &[u8]) {
+        let first = block_of(offset);
+        if self.of_blocks.len() < first + data.len().div_ceil(BLOCK_BYTES) {
+            self.of_blocks.resize(first + data.len().div_ceil(BLOCK_BYTES), 0);
+        }
+        let is_aligned = offset.is_multiple_of(BLOCK_BYTES as u64);
+        for (n, block) in data.chunks(BLOCK_BYTES).enumerate() {
+            // Only the first block is ever written in part.
+            self.of_blocks[first + n] =
+                if is_aligned && block.len() == BLOCK_BYTES { block_checksum(block) } else { 0 };
+            self.changed.insert((first + n) / SUMS_PER_PAGE);
+        }
+    }
+
+    /// Writes the checksums that their file does not have.
+    fn write(&mut self, to: &DataFile) -> io::Result<()> {
+        for page in std::mem::take(&mut self.changed) {
+            let values = &self.of_blocks[(page * SUMS_PER_PAGE).min(self.of_blocks.len())..];
+            let mut bytes = Vec::with_capacity(BLOCK_BYTES);
+            bytes.extend(values.iter().take(SUMS_PER_PAGE).flat_map(|block_checksum| block_checksum.to_le_bytes()));
+            bytes.resize(SUMS_PER_PAGE * 4, 0);
+            bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+            to.write_all_at(&bytes, ((page + COPIES) * BLOCK_BYTES) as u64)?;
+            self.is_unsynced = true;
+        }
+        Ok(())
+    }
+
+    /// Writes a copy of the first block, in the place of the older one.
+    fn write_copy(&mut self, offset: usize, data: &[u8], to: &DataFile) -> io::Result<()> {
+        let end = offset + data.len();
+        if end > COPY_MAX {
+            return Ok(());
+        }
+        if self.first_block.len() < end {
+            self.first_block.resize(end, 0);
+        }
+        self.first_block[offset..end].copy_from_slice(data);
+        self.copy += 1;
+        let mut bytes = Vec::with_capacity(BLOCK_BYTES);
+        bytes.extend(MAGIC);
+        bytes.extend(self.copy.to_le_bytes());
+        bytes.extend(u32::try_from(self.first_block.len()).expect("a part of a block").to_le_bytes());
+        bytes.extend(crc32c::crc32c_append(crc32c::crc32c(&bytes), &self.first_block).to_le_bytes());
+        bytes.extend(&self.first_block);
+        let slot = usize::try_from(self.copy % COPIES as u64).expect("one of two");
+        self.is_unsynced = true;
+        to.write_all_at(&bytes, (slot * BLOCK_BYTES) as u64)
+    }
+}
+
+/// Number and content of a copy of the first block, if it is valid.
+fn parse_copy(page: &[u8]) -> Option<(u64, &[u8])> {
+    let (head, rest) = page.split_at_checked(COPY_HEAD)?;
+    let field = |from: usize| u32::from_le_bytes(head[from..from + 4].try_into().expect("four bytes"));
+    let block = rest.get(..usize::try_from(field(16)).ok()?)?;
+    let is_intact = head.starts_with(MAGIC) && crc32c::crc32c_append(crc32c::crc32c(&head[..20]), block) == field(20);
+    is_intact.then(|| (u64::from_le_bytes(head[8..16].try_into().expect("eight bytes")), block))
+}
+
+fn read_all(file: &File) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
+    file.read_exact_at(&mut bytes, 0)?;
+    Ok(bytes)
+}
+
+fn block_of(offset: u64) -> usize {
+    usize::try_from(offset).unwrap_or(usize::MAX) / BLOCK_BYTES
+}
+
+/// A block's checksum, which is never 0.
+fn block_checksum(block: &[u8]) -> u32 {
+    crc32c::crc32c(block).max(1)
+}
+
+impl StorageBackend for CheckedFile {
+    fn len(&self) -> io::Result<u64> {
+        self.file.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.file.read(offset, out)?;
+        if !offset.is_multiple_of(BLOCK_BYTES as u64) {
+            return Ok(());
+        }
+        let first = block_of(offset);
+        let sums = lock_unpoisoned(&self.sums);
+        let known = sums.of_blocks.get(first..).unwrap_or_default();
+        let is_damaged = out
+            .chunks_exact(BLOCK_BYTES)
+            .zip(known)
+            .any(|(block, known)| *known != 0 && block_checksum(block) != *known);
+        drop(sums);
+        if is_damaged {
+            out.fill(0);
+        }
+        Ok(())
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        let mut sums = lock_unpoisoned(&self.sums);
+        let (before, blocks) = (sums.of_blocks.len(), block_of(len));
+        sums.of_blocks.resize(blocks, 0);
+        if blocks < before {
+            // Later blocks there are new.
+            sums.changed.insert(blocks / SUMS_PER_PAGE);
+            self.sums_file.set_len(((blocks.div_ceil(SUMS_PER_PAGE) + COPIES) * BLOCK_BYTES) as u64)?;
+        }
+        drop(sums);
+        files::change(&self.path, || self.file.set_len(len))
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        let mut sums = lock_unpoisoned(&self.sums);
+        sums.write(&self.sums_file)?;
+        if std::mem::take(&mut sums.is_unsynced) {
+            self.sums_file.as_file().sync_data()?;
+        }
+        drop(sums);
+        self.file.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let mut sums = lock_unpoisoned(&self.sums);
+        if offset < BLOCK_BYTES as u64 && data.len() < BLOCK_BYTES {
+            // This write makes earlier ones reachable.
+            sums.write(&self.sums_file)?;
+            sums.write_copy(block_offset(offset), data, &self.sums_file)?;
+        } else {
+            sums.set(offset, data);
+        }
+        drop(sums);
+        files::change(&self.path, || self.file.write(offset, data))
+    }
+
+    fn close(&self) -> io::Result<()> {
+        lock_unpoisoned(&self.sums).write(&self.sums_file)?;
+        self.file.close()
+    }
+
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.file.try_lock_range(start, end)
+    }
+
+    fn try_lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.file.try_lock_shared_range(start, end)
+    }
+
+    fn lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.file.lock_range(start, end)
+    }
+
+    fn lock_shared_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.file.lock_shared_range(start, end)
+    }
+
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.file.unlock_range(start, end)
+    }
+
+    fn query_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.file.query_lock_range(start, end)
+    }
+}
+
+fn block_offset(offset: u64) -> usize {
+    usize::try_from(offset).expect("within the first block")
+}

@@ -1,0 +1,339 @@
+//! The store of a broker with several log directories (`log.dirs`): each directory has a store of its own, and an operation goes to the one that its log or
+//! named value is in.
+//!
+//! Invariants: a step counts as persisted when every directory that it wrote to has persisted it, and all earlier steps. The first directory knows how many
+//! there are, so one that is missing counts as lost, not as empty. Notes about losses are read from every directory, and removed in all.
+//!
+//! Not here: the choice of a log's directory (`engine/replica/log_dirs.rs`).
+
+use crate::disk::DiskStore;
+use crate::memory::no_such_log;
+use crate::{CrashKind, StoreError, StoreEvent, StoreListener, StoreOptions, lock_unpoisoned};
+use bytes::Bytes;
+use kafkarium_engine::data_loss::StoreLosses;
+use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp, dir_of_meta_key};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{LogDir, LogId};
+use std::collections::VecDeque;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+/// The named value with the number of directories.
+const DIR_COUNT_KEY: &str = "log-dir/1/count";
+
+/// The folder of a log directory, in that of its broker.
+pub fn log_dir_path(directory: &Path, dir: LogDir) -> PathBuf {
+    match dir {
+        LogDir::FIRST => directory.to_owned(),
+        LogDir(number) => directory.join(format!("log-dir-{number}")),
+    }
+}
+
+/// The folders of all log directories that a broker has.
+pub fn existing_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
+    let others =
+        LogDir::all(LogDir::MAX).skip(1).map(|dir| log_dir_path(directory, dir)).filter(|folder| folder.exists());
+    std::iter::once(directory.to_owned()).chain(others)
+}
+
+/// Whether a folder has no files, as the mount point of a missing disk.
+fn is_empty(folder: &Path) -> bool {
+    std::fs::read_dir(folder).map_or(true, |mut entries| entries.next().is_none())
+}
+
+/// The steps that are not persisted yet.
+#[derive(Debug, Default)]
+struct PersistProgress {
+    /// By directory, in order.
+    waiting: Vec<VecDeque<u64>>,
+    /// The last step of all.
+    last: u64,
+    /// The last one that was reported.
+    reported: u64,
+}
+
+impl PersistProgress {
+    /// A directory has persisted everything up to a step. Returns the step to report, if there is one.
+    fn mark_persisted(&mut self, index: usize, seq: u64) -> Option<u64> {
+        while self.waiting[index].front().is_some_and(|first| *first <= seq) {
+            self.waiting[index].pop_front();
+        }
+        let first = self.waiting.iter().filter_map(VecDeque::front).min();
+        let safe = first.map_or(self.last, |first| first - 1);
+        (safe > self.reported).then(|| {
+            self.reported = safe;
+            safe
+        })
+    }
+}
+
+/// A broker's store with one [`DiskStore`] for each log directory.
+pub struct DirStores {
+    stores: Vec<DiskStore>,
+    /// The directories that were written to since the last persist.
+    written: Vec<bool>,
+    progress: Arc<Mutex<PersistProgress>>,
+}
+
+impl DirStores {
+    /// Opens or creates the stores.
+    ///
+    /// # Errors
+    /// If one cannot be read, or is in use.
+    pub fn open(directory: &Path, options: &StoreOptions, notify: &StoreListener) -> Result<DirStores, StoreError> {
+        let count = usize::from(options.log_dirs);
+        let progress = PersistProgress { waiting: vec![VecDeque::new(); count], ..PersistProgress::default() };
+        let progress = Arc::new(Mutex::new(progress));
+        let mut stores = DirStores { stores: Vec::new(), written: vec![false; count], progress };
+        // They may share a disk, and do share the memory.
+        let part = u64::from(options.log_dirs);
+        let (tail_bytes, hot_bytes) = (options.tail_bytes / part, options.hot_bytes / part);
+        let options =
+            StoreOptions { tail_bytes, hot_bytes, cached_bytes: options.cached_bytes / part, ..options.clone() };
+        for dir in LogDir::all(options.log_dirs) {
+            let folder = log_dir_path(directory, dir);
+            let is_new = dir != LogDir::FIRST && is_empty(&folder);
+            let is_missing = is_new && dir.0 <= stores.stored_dir_count();
+            if is_missing {
+                stores.record_missing(dir, &folder)?;
+            }
+            let mut store = DiskStore::open(&folder, options.clone(), stores.notifier_for(dir, notify))?;
+            if is_new && !is_missing {
+                store.set_clean();
+            }
+            stores.stores.push(store);
+        }
+        if stores.stored_dir_count() != options.log_dirs {
+            stores.write(StorageOp::PutMeta {
+                key: DIR_COUNT_KEY.to_owned(),
+                value: Bytes::from(vec![options.log_dirs]),
+            });
+        }
+        Ok(stores)
+    }
+
+    /// How many directories there were at the last start; 0 before the first.
+    fn stored_dir_count(&self) -> u8 {
+        self.stores
+            .first()
+            .and_then(|first| first.meta(DIR_COUNT_KEY))
+            .and_then(|value| value.first().copied())
+            .unwrap_or(0)
+    }
+
+    /// Stores the note in the first directory, before the missing one gets files and is not empty any more.
+    fn record_missing(&mut self, dir: LogDir, folder: &Path) -> Result<(), StoreError> {
+        let reason = format!("log directory {} was empty: {}", dir.0, folder.display());
+        let first = &mut self.stores[0];
+        StoreLosses { everything: Some(reason), ..StoreLosses::default() }
+            .to_ops()
+            .into_iter()
+            .for_each(|op| first.write(op));
+        first.sync_at_start()
+    }
+
+    fn write_in(&mut self, index: usize, op: StorageOp) {
+        if let Some(store) = self.stores.get_mut(index) {
+            store.write(op);
+            self.written[index] = true;
+        }
+    }
+
+    /// The callback for the events of a directory's threads.
+    fn notifier_for(&self, dir: LogDir, notify: &StoreListener) -> StoreListener {
+        let (progress, notify) = (Arc::clone(&self.progress), Arc::clone(notify));
+        Arc::new(move |event| match event {
+            StoreEvent::Persisted { seq } => {
+                // Reported under the lock, so that the numbers arrive in order.
+                let mut progress = lock_unpoisoned(&progress);
+                if let Some(seq) = progress.mark_persisted(dir.index(), seq) {
+                    notify(StoreEvent::Persisted { seq });
+                }
+            }
+            StoreEvent::HasCapacity => notify(StoreEvent::HasCapacity),
+            StoreEvent::Failed { reason } => {
+                notify(StoreEvent::Failed { reason: format!("log directory {}: {reason}", dir.0) })
+            }
+        })
+    }
+
+    /// As `BrokerStore::persist`.
+    pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
+        let written: Vec<usize> =
+            (0..self.stores.len()).filter(|index| std::mem::take(&mut self.written[*index])).collect();
+        {
+            let mut progress = lock_unpoisoned(&self.progress);
+            progress.last = seq;
+            written.iter().for_each(|index| progress.waiting[*index].push_back(seq));
+        }
+        let mut is_safe = false;
+        for index in written {
+            if self.stores[index].persist(seq, sync) {
+                is_safe |= lock_unpoisoned(&self.progress).mark_persisted(index, seq) == Some(seq);
+            }
+        }
+        is_safe
+    }
+
+    /// Closes all stores.
+    ///
+    /// # Errors
+    /// If a disk has failed.
+    pub fn close(self) -> Result<(), StoreError> {
+        let closed: Vec<Result<(), StoreError>> = self.stores.into_iter().map(DiskStore::close).collect();
+        closed.into_iter().collect()
+    }
+
+    /// Ends all stores at once.
+    ///
+    /// # Errors
+    /// If the files cannot be truncated.
+    pub fn crash(self, how: CrashKind) -> Result<Vec<LogInfo>, StoreError> {
+        let crashed: Result<Vec<Vec<LogInfo>>, StoreError> =
+            self.stores.into_iter().map(|store| store.crash(how)).collect();
+        Ok(crashed?.concat())
+    }
+
+    pub fn stores(&self) -> &[DiskStore] {
+        &self.stores
+    }
+
+    fn store_of(&self, log: LogId) -> Result<&DiskStore, ReadError> {
+        self.stores.get(log.dir().index()).ok_or_else(|| no_such_log(log))
+    }
+}
+
+impl LogRead for DirStores {
+    fn logs(&self) -> Vec<LogInfo> {
+        self.stores.iter().flat_map(DiskStore::logs).collect()
+    }
+
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+        self.store_of(log)?.read(log, from, max_bytes)
+    }
+
+    fn scan(
+        &self,
+        log: LogId,
+        from: i64,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<(), ReadError> {
+        self.store_of(log)?.scan(log, from, visit)
+    }
+
+    fn meta(&self, key: &str) -> Option<Bytes> {
+        match dir_of_meta_key(key) {
+            Some(dir) => self.stores.get(dir.index())?.meta(key),
+            None => self.stores.iter().find_map(|store| store.meta(key)),
+        }
+    }
+
+    fn meta_keys(&self, prefix: &str) -> Vec<String> {
+        let mut keys: Vec<String> = self.stores.iter().flat_map(|store| store.meta_keys(prefix)).collect();
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+
+    fn has_capacity(&self) -> bool {
+        self.stores.iter().all(DiskStore::has_capacity)
+    }
+
+    fn was_clean(&self) -> bool {
+        self.stores.iter().all(DiskStore::was_clean)
+    }
+}
+
+impl LogStore for DirStores {
+    fn write(&mut self, op: StorageOp) {
+        match op.dir() {
+            Some(dir) => self.write_in(dir.index(), op),
+            None => (0..self.stores.len()).for_each(|index| self.write_in(index, op.clone())),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_protocol::ids::{PartitionId, TopicId};
+    use kafkarium_protocol::records::BatchBuilder;
+    use std::sync::mpsc::{Receiver, channel};
+    use std::time::Duration;
+
+    fn open(directory: &Path) -> (DirStores, Receiver<StoreEvent>) {
+        let (sender, events) = channel();
+        let sender = Mutex::new(sender);
+        let notify: StoreListener = Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
+        let options = StoreOptions { log_dirs: 3, ..StoreOptions::default() };
+        (DirStores::open(directory, &options, &notify).expect("opens"), events)
+    }
+
+    fn await_seq(events: &Receiver<StoreEvent>, expected: u64) {
+        while events.recv_timeout(Duration::from_secs(30)).expect("persisted")
+            != (StoreEvent::Persisted { seq: expected })
+        {}
+    }
+
+    fn log_in(dir: u8) -> LogId {
+        LogId::new(LogDir(dir), u64::from(dir))
+    }
+
+    fn write_everywhere(store: &mut DirStores) {
+        for dir in 1..=3 {
+            let (log, partition) = (log_in(dir), PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), i32::from(dir)));
+            store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
+            let batch = BatchBuilder::new().value(1, &[dir]).build().expect("a batch");
+            store.write(StorageOp::Append { log, batch });
+            store.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::from(vec![dir]) });
+        }
+    }
+
+    #[test]
+    fn a_step_is_persisted_when_every_directory_has_it() {
+        let mut progress = PersistProgress { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
+        assert_eq!((progress.mark_persisted(1, 2), progress.mark_persisted(0, 1)), (None, Some(1)));
+        assert_eq!(
+            (progress.mark_persisted(0, 2), progress.mark_persisted(1, 3), progress.mark_persisted(1, 3)),
+            (Some(2), Some(3), None)
+        );
+    }
+
+    #[test]
+    fn each_log_is_in_its_directory_and_is_found_again() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let (mut store, events) = open(directory.path());
+        write_everywhere(&mut store);
+        if !store.persist(1, true) {
+            await_seq(&events, 1);
+        }
+        store.crash(CrashKind::PowerLoss).expect("ends");
+        let (store, _notes) = open(directory.path());
+        assert_eq!(store.logs().iter().map(|info| info.log).collect::<Vec<_>>(), [log_in(1), log_in(2), log_in(3)]);
+        for (index, dir) in (1..=3).enumerate() {
+            assert_eq!(store.read(log_in(dir), 0, 1).expect("readable").len(), 1);
+            assert_eq!(store.meta(&format!("log/{}/epochs", log_in(dir).0)), Some(Bytes::from(vec![dir])));
+            assert_eq!(store.stores[index].logs().len(), 1, "the others do not have it");
+        }
+        assert_eq!(StoreLosses::read(&store), StoreLosses::default());
+        store.close().expect("closes");
+        assert!(open(directory.path()).0.was_clean());
+    }
+
+    #[test]
+    fn a_missing_directory_is_recorded_as_lost() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let (mut store, events) = open(directory.path());
+        write_everywhere(&mut store);
+        if !store.persist(1, false) {
+            await_seq(&events, 1);
+        }
+        store.close().expect("closes");
+        std::fs::remove_dir_all(log_dir_path(directory.path(), LogDir(2))).expect("removed");
+        let (store, _notes) = open(directory.path());
+        let reason = StoreLosses::read(&store).everything.expect("a loss");
+        assert!(reason.contains("log directory 2"), "{reason}");
+        assert_eq!(store.logs().len(), 2);
+    }
+}

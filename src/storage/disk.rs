@@ -1,0 +1,536 @@
+//! The store with files, as the broker's thread uses it. It writes to memory and passes every write on to the storage
+//! threads. It reads from memory, and older data from the database.
+//!
+//! Invariants: no write blocks, except small ones that an idle journal takes at once (into the page cache, without a
+//! sync). A batch is found exactly once, in memory or in the database.
+//!
+//! Not here: the threads (`storage_thread.rs`).
+
+use crate::backlog::{Journal, SyncScope};
+use crate::faults::StoreShared;
+use crate::full_segment::op_bytes;
+use crate::memory::no_such_log;
+use crate::overlay::LogPiece;
+use crate::recovery::{self, RecoveredStore};
+use crate::redb::{DatabaseError, LogDatabase};
+use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
+use crate::tail::{CachedLog, OpNumber, SpilledBatch, StoreCache, batch_bytes, collect_within, visit_headers};
+use crate::{CrashKind, DiskControl, Durability, StoreError, StoreListener, StoreOptions};
+use crate::{lock_unpoisoned, panic_message};
+use bytes::Bytes;
+use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
+use kafkarium_protocol::ids::LogId;
+use std::io;
+use std::ops::{ControlFlow, Range};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
+
+/// Groups up to this size may be journaled on the broker's thread.
+const INLINE_BYTES: u64 = 32 * 1024;
+/// ... while no more than this waits for a flush: with more, the disk is busy and a write may have to wait for it.
+const INLINE_BACKLOG_BYTES: u64 = 2 * 1024 * 1024;
+/// The most room that is kept for followers while clients wait, in bytes.
+const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
+
+/// A broker's store with files.
+pub struct DiskStore {
+    directory: PathBuf,
+    options: StoreOptions,
+    tail: StoreCache,
+    last_op: OpNumber,
+    /// Bytes of batches written since the store was opened.
+    written_bytes: u64,
+    /// Writes since the last persist.
+    unpersisted: Vec<StorageOp>,
+    was_clean: bool,
+    tables: Arc<LogDatabase>,
+    shared: Arc<StoreShared>,
+    journal: Arc<Mutex<Journal>>,
+    jobs: Sender<JournalJob>,
+    threads: Vec<JoinHandle<()>>,
+    notify: StoreListener,
+}
+
+impl DiskStore {
+    /// Opens or creates the store in a directory and starts its threads.
+    ///
+    /// # Errors
+    /// If it cannot be read, or is in use.
+    pub fn open(directory: &Path, options: StoreOptions, notify: StoreListener) -> Result<DiskStore, StoreError> {
+        let recovered = recovery::recover(directory, &options)?;
+        let RecoveredStore { tables, rows, flushed_op, tail, waiting, last_of_logs, locations, .. } = recovered;
+        let RecoveredStore { last_op, current, generation, was_clean, .. } = recovered;
+        let shared = Arc::new(StoreShared::new(locations));
+        shared.flushed_op.store(flushed_op, Ordering::Release);
+        // Recovery has synced what may have been acknowledged.
+        shared.synced_op.store(last_op, Ordering::Release);
+        shared.journaled_op.store(last_op, Ordering::Release);
+        let tables = Arc::new(tables);
+        let written_bytes = waiting.iter().map(|waiting| waiting.bytes).sum();
+        shared.journaled_bytes.store(written_bytes, Ordering::Release);
+        let journal = Journal::new(directory.to_owned(), current, generation, waiting, last_op, last_of_logs);
+        let journal = Arc::new(Mutex::new(journal));
+        let (jobs, jobs_receiver) = channel();
+        let (tasks, tasks_receiver) = channel();
+        let storage = JournalThread {
+            jobs: jobs_receiver,
+            tasks,
+            journal: Arc::clone(&journal),
+            shared: Arc::clone(&shared),
+            options: options.clone(),
+            notify: Arc::clone(&notify),
+            busy_since: None,
+        };
+        let flusher = FlushThread {
+            tasks: tasks_receiver,
+            jobs: jobs.clone(),
+            tables: Arc::clone(&tables),
+            rows,
+            shared: Arc::clone(&shared),
+            notify: Arc::clone(&notify),
+        };
+        let start = |name: &'static str, body: Box<dyn FnOnce() + Send>| {
+            let (shared, notify, jobs) = (Arc::clone(&shared), Arc::clone(&notify), jobs.clone());
+            let guarded = move || {
+                if let Err(panic) = catch_unwind(AssertUnwindSafe(body)) {
+                    shared.fail(&format!("{name}: {}", panic_message(panic.as_ref())), &notify);
+                    // This ends the wait for a flush.
+                    drop(jobs.send(JournalJob::Flushed(Vec::new())));
+                }
+            };
+            let thread = std::thread::Builder::new().name(name.to_owned()).spawn(guarded);
+            thread.map_err(|error| StoreError::Io { path: directory.to_owned(), error })
+        };
+        let threads =
+            vec![start("journal", Box::new(move || storage.run()))?, start("flush", Box::new(move || flusher.run()))?];
+        Ok(DiskStore {
+            directory: directory.to_owned(),
+            options,
+            tail,
+            last_op,
+            written_bytes,
+            unpersisted: Vec::new(),
+            was_clean,
+            tables,
+            shared,
+            journal,
+            jobs,
+            threads,
+            notify,
+        })
+    }
+
+    /// Gives the journal everything written since the last call. True if it is safe already; otherwise
+    /// `StoreNote::Persisted { seq }` follows.
+    pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
+        let ops = std::mem::take(&mut self.unpersisted);
+        let flushed = self.shared.flushed_op.load(Ordering::Acquire);
+        self.tail.evict(self.options.hot_bytes, flushed, self.shared.journaled_op.load(Ordering::Acquire));
+        if self.tail.needs_flush() {
+            self.shared.flush_requested.store(true, Ordering::Release);
+        }
+        let ops = match self.persist_inline(ops, sync) {
+            Ok(is_safe) => return is_safe,
+            Err(ops) => ops,
+        };
+        self.shared.outstanding.fetch_add(1, Ordering::AcqRel);
+        // The thread ends only with this store.
+        drop(self.jobs.send(JournalJob::Group { ops, seq, sync }));
+        false
+    }
+
+    /// Writes to the journal on this thread if that cannot take long; returns the writes if it could.
+    fn persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
+        let must_wait = sync || self.options.durability == Durability::Sync || self.shared.is_slow();
+        if must_wait
+            || self.shared.has_failed()
+            || self.shared.outstanding.load(Ordering::Acquire) > 0
+            || ops.iter().map(op_bytes).sum::<u64>() > INLINE_BYTES
+        {
+            return Err(ops);
+        }
+        let Ok(mut journal) = self.journal.try_lock() else { return Err(ops) };
+        if journal.waiting_bytes() > INLINE_BACKLOG_BYTES {
+            return Err(ops);
+        }
+        let begins = journal.may_idle();
+        let written = journal.append(ops, SyncScope::Nothing, &self.options, &self.shared);
+        let is_due = journal.waiting_bytes() >= self.options.backlog_bytes;
+        drop(journal);
+        match written {
+            Ok(()) => {
+                if begins || is_due {
+                    drop(self.jobs.send(JournalJob::Wake));
+                }
+                Ok(true)
+            }
+            Err(error) => {
+                self.shared.fail(&format!("journal: {error}"), &self.notify);
+                Ok(false)
+            }
+        }
+    }
+
+    /// Syncs everything written so far on this thread. Only before the first [`DiskStore::persist`].
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn sync_at_start(&mut self) -> Result<(), StoreError> {
+        let ops = std::mem::take(&mut self.unpersisted);
+        let written = lock_unpoisoned(&self.journal).append(ops, SyncScope::Votes, &self.options, &self.shared);
+        drop(self.jobs.send(JournalJob::Wake));
+        written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
+    }
+
+    /// A new log directory has lost nothing: it counts as cleanly closed.
+    pub fn set_clean(&mut self) {
+        self.was_clean = true;
+    }
+
+    /// Closes the store: everything is flushed to the database, or synced in the journal if it is much, and the store is marked as clean.
+    ///
+    /// # Errors
+    /// If the disk has failed; the store is as after a crash then.
+    pub fn close(mut self) -> Result<(), StoreError> {
+        drop(self.jobs.send(JournalJob::Stop { orderly: true }));
+        self.join();
+        if let Some(reason) = self.shared.failure() {
+            return Err(StoreError::Failed { reason });
+        }
+        recovery::set_clean_mark(&self.directory, self.last_op)
+            .map_err(|error| StoreError::Io { path: self.directory.clone(), error })
+    }
+
+    /// Ends at once and leaves the files as the end of the process, or a power loss, would have left them. Returns the
+    /// remaining logs.
+    ///
+    /// # Errors
+    /// If the files cannot be truncated.
+    pub fn crash(mut self, how: CrashKind) -> Result<Vec<LogInfo>, StoreError> {
+        self.shared.abandon();
+        drop(self.jobs.send(JournalJob::Stop { orderly: false }));
+        self.join();
+        let left = match how {
+            CrashKind::Kill => self.shared.journaled_op.load(Ordering::Acquire),
+            CrashKind::PowerLoss => {
+                let failed = |error| StoreError::Io { path: self.directory.clone(), error };
+                let mut flushing = lock_unpoisoned(&self.shared.flushing);
+                let mut journal = lock_unpoisoned(&self.journal);
+                let synced = self.shared.synced_op.load(Ordering::Acquire);
+                // Writes before synced votes count as written by the operating system in time.
+                let segments = flushing.iter_mut().chain(journal.segments_mut());
+                let unsynced: Vec<_> = segments.filter(|segment| segment.next_op() > synced + 1).collect();
+                // The newest first, so that a kill meanwhile leaves no gap.
+                for segment in unsynced.into_iter().rev() {
+                    segment.lose_power().map_err(failed)?;
+                }
+                synced
+            }
+        };
+        Ok(self.tail.infos_at(left))
+    }
+
+    fn join(&mut self) {
+        for thread in self.threads.drain(..) {
+            // A panic was already reported; the store is as after a crash.
+            drop(thread.join());
+        }
+    }
+
+    /// The end offset that survives a power loss.
+    pub fn synced_up_to(&self, log: LogId) -> Option<i64> {
+        Some(self.tail.log(log)?.end_at(self.shared.synced_op.load(Ordering::Acquire)))
+    }
+
+    /// The same for every log.
+    pub fn synced_infos(&self) -> Vec<LogInfo> {
+        self.tail.infos_at(self.shared.synced_op.load(Ordering::Acquire))
+    }
+
+    /// Faults and metrics, for other threads than the broker's.
+    pub fn control(&self) -> DiskControl {
+        DiskControl { shared: Arc::clone(&self.shared), tables: Arc::clone(&self.tables), jobs: self.jobs.clone() }
+    }
+
+    /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
+    pub fn has_client_capacity(&self) -> bool {
+        let capacity = self.capacity_bytes();
+        self.has_capacity_within(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
+            && self.are_syncs_keeping_up()
+    }
+
+    fn are_syncs_keeping_up(&self) -> bool {
+        let keep_up = || self.shared.unsynced_bytes.load(Ordering::SeqCst) < self.options.unsynced_bytes;
+        if keep_up() {
+            return true;
+        }
+        self.shared.awaits_capacity.store(true, Ordering::SeqCst);
+        // A sync may have ended before that.
+        keep_up()
+    }
+
+    fn capacity_bytes(&self) -> u64 {
+        self.options.tail_bytes.min(self.shared.capacity_bytes.load(Ordering::Acquire))
+    }
+
+    fn has_capacity_within(&self, limit: u64) -> bool {
+        if self.unflushed_bytes() < limit {
+            return true;
+        }
+        let was_waiting = self.shared.awaits_capacity.swap(true, Ordering::SeqCst);
+        if !self.shared.flush_requested.swap(true, Ordering::AcqRel) || !was_waiting {
+            drop(self.jobs.send(JournalJob::Wake));
+        }
+        // A flush may have ended before `wants_room` was set.
+        self.unflushed_bytes() < limit
+    }
+
+    fn unflushed_bytes(&self) -> u64 {
+        self.written_bytes.saturating_sub(self.shared.flushed_bytes.load(Ordering::Acquire))
+    }
+
+    /// Adds the batches of a log that end within an offset range and are not in memory, as [`Tables::read`] does.
+    fn read_cold(
+        &self,
+        log: LogId,
+        found: &CachedLog,
+        range: &Range<i64>,
+        max_bytes: usize,
+        into: &mut Vec<Batch>,
+    ) -> Result<bool, DatabaseError> {
+        let flushed = range.start..range.end.min(found.cold_end);
+        if !flushed.is_empty() && !self.tables.read(log, flushed, max_bytes, into)? {
+            return Ok(false);
+        }
+        let mut taken: usize = into.iter().map(Batch::size).sum();
+        for spilled in found.spilled_in(range) {
+            let size = usize::try_from(spilled.size).expect("a size in memory");
+            taken = taken.saturating_add(size);
+            if taken > max_bytes && !into.is_empty() {
+                return Ok(false);
+            }
+            match self.shared.locations.read(spilled.op, size).map_err(journal_error)? {
+                Some(bytes) => into.push(parse_spilled(spilled, &bytes)?),
+                // It was flushed meanwhile.
+                None => drop(self.tables.read(log, offsets_of(spilled), usize::MAX, into)?),
+            }
+        }
+        Ok(true)
+    }
+
+    /// Visits the headers of the batches of a log that end within an offset range and are not in memory.
+    fn scan_cold(
+        &self,
+        log: LogId,
+        found: &CachedLog,
+        range: &Range<i64>,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>, DatabaseError> {
+        let flushed = range.start..range.end.min(found.cold_end);
+        if !flushed.is_empty() && self.tables.scan(log, flushed, visit)?.is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
+        for spilled in found.spilled_in(range) {
+            let broke = match self.shared.locations.read(spilled.op, HEADER_SIZE).map_err(journal_error)? {
+                Some(bytes) => {
+                    let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
+                    if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
+                        return Err(DatabaseError::Hole(offsets_of(spilled)));
+                    }
+                    visit(&header)
+                }
+                None => self.tables.scan(log, offsets_of(spilled), visit)?,
+            };
+            if broke.is_break() {
+                return Ok(broke);
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+}
+
+impl Drop for DiskStore {
+    /// As the end of the process: what is journaled stays, nothing more is written.
+    fn drop(&mut self) {
+        if !self.threads.is_empty() {
+            self.shared.abandon();
+            drop(self.jobs.send(JournalJob::Stop { orderly: false }));
+            self.join();
+        }
+    }
+}
+
+impl DiskStore {
+    fn read_batches(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
+        let from = from.max(found.extent.start);
+        let mut batches = Vec::new();
+        if found.is_cold_at(from) {
+            self.shared.check_reads().map_err(|error| ReadError::disk_failure(log, error.to_string()))?;
+            for piece in found.overlay.pieces(from..found.hot_start) {
+                let complete = match piece {
+                    LogPiece::Cold(range) => self.read_cold(log, found, &range, max_bytes, &mut batches),
+                    LogPiece::Overlay(run) => Ok(collect_within(run.iter(), max_bytes, &mut batches)),
+                };
+                if !complete.map_err(|error| read_error(log, &error))? {
+                    return Ok(batches);
+                }
+            }
+        }
+        collect_within(found.hot_from(from), max_bytes, &mut batches);
+        Ok(batches)
+    }
+}
+
+impl LogRead for DiskStore {
+    fn logs(&self) -> Vec<LogInfo> {
+        self.tail.infos()
+    }
+
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+        let batches = self.read_batches(log, from, max_bytes)?;
+        self.shared.read_bytes.fetch_add(batches.iter().map(batch_bytes).sum(), Ordering::Relaxed);
+        Ok(batches)
+    }
+
+    fn scan(
+        &self,
+        log: LogId,
+        from: i64,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<(), ReadError> {
+        let found = self.tail.log(log).ok_or_else(|| no_such_log(log))?;
+        let from = from.max(found.extent.start);
+        if found.is_cold_at(from) {
+            self.shared.check_reads().map_err(|error| ReadError::disk_failure(log, error.to_string()))?;
+            for piece in found.overlay.pieces(from..found.hot_start) {
+                let broke = match piece {
+                    LogPiece::Cold(range) => self.scan_cold(log, found, &range, visit),
+                    LogPiece::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
+                };
+                if broke.map_err(|error| read_error(log, &error))?.is_break() {
+                    return Ok(());
+                }
+            }
+        }
+        let _ = visit_headers(found.hot_from(from), visit);
+        Ok(())
+    }
+
+    fn meta(&self, key: &str) -> Option<Bytes> {
+        self.tail.meta(key)
+    }
+
+    fn meta_keys(&self, prefix: &str) -> Vec<String> {
+        self.tail.meta_keys(prefix)
+    }
+
+    fn has_capacity(&self) -> bool {
+        self.has_capacity_within(self.capacity_bytes())
+    }
+
+    fn was_clean(&self) -> bool {
+        self.was_clean
+    }
+}
+
+impl LogStore for DiskStore {
+    fn write(&mut self, op: StorageOp) {
+        self.last_op += 1;
+        self.written_bytes += op_bytes(&op);
+        self.tail.apply(&op, self.last_op);
+        if let Some(log) = op.log() {
+            self.shared.starts.record(&op, self.last_op, self.tail.log(log));
+        }
+        self.unpersisted.push(op);
+    }
+}
+
+fn offsets_of(spilled: &SpilledBatch) -> Range<i64> {
+    spilled.base_offset..spilled.next_offset
+}
+
+/// The batch at a place in the journal, if it is the expected one.
+fn parse_spilled(spilled: &SpilledBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
+    let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
+        batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
+    });
+    batch.ok_or_else(|| DatabaseError::Hole(offsets_of(spilled)))
+}
+
+fn journal_error(error: io::Error) -> DatabaseError {
+    DatabaseError::Redb(redb::Error::Io(error))
+}
+
+fn read_error(log: LogId, error: &DatabaseError) -> ReadError {
+    let damaged = match error {
+        DatabaseError::Hole(offsets) => Some(offsets.clone()),
+        DatabaseError::Redb(_) | DatabaseError::Damaged(_) => None,
+    };
+    ReadError { log, reason: error.to_string(), damaged }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::StoreEvent;
+    use kafkarium_protocol::ids::{PartitionId, TopicId};
+    use kafkarium_protocol::records::BatchBuilder;
+    use std::sync::mpsc::channel;
+    use std::time::Duration;
+
+    fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StoreEvent>) {
+        let (sender, events) = channel();
+        let options = StoreOptions {
+            hot_bytes: 0,
+            flush_bytes: 1,
+            backlog_bytes: u64::MAX,
+            flush_interval: Duration::from_secs(3_600),
+            ..StoreOptions::default()
+        };
+        let sender = Mutex::new(sender);
+        let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
+        (DiskStore::open(directory, options, notify).expect("opens"), events)
+    }
+
+    #[test]
+    fn cold_reads_count_as_load() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let (mut store, events) = open(directory.path());
+        let log = LogId(0);
+        let partition = PartitionId::new(TopicId::METADATA, 0);
+        store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
+        for seq in 1..=3 {
+            let mut batch = BatchBuilder::new().value(1, &[7; 1_000]).build().expect("a batch");
+            batch.header.base_offset = i64::try_from(seq).expect("small") - 1;
+            store.write(StorageOp::Append { log, batch });
+            if !store.persist(seq, false) {
+                events.recv_timeout(Duration::from_secs(30)).expect("persisted");
+            }
+        }
+        store.shared.read_bytes.store(0, Ordering::Relaxed);
+        let read = store.read(log, 0, 1).expect("readable");
+        assert_eq!(read.len(), 1);
+        assert_eq!(store.shared.read_bytes.load(Ordering::Relaxed), batch_bytes(&read[0]));
+    }
+
+    #[test]
+    fn an_empty_persist_leaves_nothing_to_flush() {
+        let directory = tempfile::tempdir().expect("a folder");
+        let (mut store, events) = open(directory.path());
+        for (seq, sync) in [(1, false), (2, true)] {
+            if !store.persist(seq, sync) {
+                assert_eq!(events.recv_timeout(Duration::from_secs(30)), Ok(StoreEvent::Persisted { seq }));
+            }
+            assert!(
+                lock_unpoisoned(&store.journal).is_empty(),
+                "a segment without writes would hide those of the next"
+            );
+        }
+    }
+}

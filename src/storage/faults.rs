@@ -1,0 +1,266 @@
+//! The injected faults of a broker's disk, and the state that its threads share: the progress of writes, and whether
+//! the disk has failed.
+//!
+//! Invariants: `journaled_op >= synced_op`, `journaled_op >= flushed_op`. A failed store stays failed until it is
+//! opened again.
+//!
+//! Not here: the broker's reaction to a failed store.
+
+use crate::dirs;
+use crate::files::DataFile;
+use crate::journal::{Segment, SegmentHead, SegmentReplay, WriteLocations};
+use crate::lock_unpoisoned;
+use crate::recovery::DATABASE_FILE;
+use crate::redb::{LogDatabase, LogRow};
+use crate::start_offsets::StartOffsets;
+use crate::tail::OpNumber;
+use crate::{StoreError, StoreEvent, StoreListener, StoreOptions};
+use kafkarium_protocol::ids::{PartitionId, TopicId};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+/// What a store's threads and its owner share.
+#[derive(Debug, Default)]
+pub struct StoreShared {
+    /// The last write that is in the journal.
+    pub journaled_op: AtomicU64,
+    /// The last write that survives a power loss.
+    pub synced_op: AtomicU64,
+    /// The last write that is in the database.
+    pub flushed_op: AtomicU64,
+    /// Bytes of batches that were journaled since the store was opened, with those that recovery found unflushed.
+    pub journaled_bytes: AtomicU64,
+    /// Bytes of batches flushed since the store was opened.
+    pub flushed_bytes: AtomicU64,
+    /// Flushes done since the store was opened.
+    pub flushes: AtomicU64,
+    /// Groups given to the journal's thread and not yet answered.
+    pub outstanding: AtomicU64,
+    /// Whether the broker waits for room.
+    pub awaits_capacity: AtomicBool,
+    /// Waiting writes have to be flushed, even if the broker is busy.
+    pub flush_requested: AtomicBool,
+    /// Bytes of batches that may wait on the disk, as far as that is known.
+    pub capacity_bytes: AtomicU64,
+    /// Bytes of batches in full segments that are not synced, of those written since the store was opened.
+    pub unsynced_bytes: AtomicU64,
+    /// Bytes of batches that were read since the last check.
+    pub read_bytes: AtomicU64,
+    /// Where the journal has the waiting writes.
+    pub locations: WriteLocations,
+    /// New log start offsets.
+    pub starts: StartOffsets,
+    /// Segments that are being flushed.
+    pub flushing: Mutex<Vec<Segment>>,
+    abandoned: AtomicBool,
+    failed: Mutex<Option<String>>,
+    has_failed: AtomicBool,
+    delay_ms: AtomicU64,
+    is_full: AtomicBool,
+    is_failing: AtomicBool,
+}
+
+impl StoreShared {
+    /// The state over a journal that already has writes.
+    pub fn new(locations: WriteLocations) -> StoreShared {
+        StoreShared { locations, capacity_bytes: AtomicU64::new(u64::MAX), ..StoreShared::default() }
+    }
+
+    /// Whether the disk has failed.
+    pub fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Acquire)
+    }
+
+    /// Why the disk has failed, if it has.
+    pub fn failure(&self) -> Option<String> {
+        lock_unpoisoned(&self.failed).clone()
+    }
+
+    /// Notes that the disk has failed, and reports it once.
+    pub fn fail(&self, reason: &str, notify: &StoreListener) {
+        if self.is_abandoned() || self.has_failed.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        *lock_unpoisoned(&self.failed) = Some(reason.to_owned());
+        notify(StoreEvent::Failed { reason: reason.to_owned() });
+    }
+
+    /// Simulates the end of the process: nothing more is written.
+    pub fn abandon(&self) {
+        self.abandoned.store(true, Ordering::Release);
+    }
+
+    /// Whether the process "has ended".
+    pub fn is_abandoned(&self) -> bool {
+        self.abandoned.load(Ordering::Acquire)
+    }
+
+    /// Sleeps as long as the disk is slow; not on the broker's thread.
+    pub fn wait_slow_disk(&self) {
+        let delay_ms = self.delay_ms.load(Ordering::Relaxed);
+        if delay_ms > 0 {
+            std::thread::sleep(Duration::from_millis(delay_ms));
+        }
+    }
+
+    /// Whether writes have to wait (a fault).
+    pub fn is_slow(&self) -> bool {
+        self.delay_ms.load(Ordering::Relaxed) > 0
+    }
+
+    /// # Errors
+    /// If the disk is full or fails (faults).
+    pub fn check_writes(&self) -> io::Result<()> {
+        self.check_reads()?;
+        if self.is_full.load(Ordering::Relaxed) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+    }
+
+    /// # Errors
+    /// If the disk fails (a fault).
+    pub fn check_reads(&self) -> io::Result<()> {
+        if self.is_failing.load(Ordering::Relaxed) { Err(io::Error::other("the disk fails")) } else { Ok(()) }
+    }
+
+    /// A flush is done.
+    pub fn on_flushed(&self, last_op: OpNumber, bytes: u64, notify: &StoreListener) {
+        self.flushed_op.store(last_op, Ordering::Release);
+        self.synced_op.fetch_max(last_op, Ordering::AcqRel);
+        self.flushed_bytes.fetch_add(bytes, Ordering::AcqRel);
+        self.flushes.fetch_add(1, Ordering::Relaxed);
+        self.flush_requested.store(false, Ordering::Release);
+        self.notify_capacity(notify);
+    }
+
+    /// Notifies a broker that waits for capacity.
+    pub fn notify_capacity(&self, notify: &StoreListener) {
+        if self.awaits_capacity.swap(false, Ordering::SeqCst) {
+            notify(StoreEvent::HasCapacity);
+        }
+    }
+
+    /// Delays every write from now on; zero ends it.
+    pub fn set_delay(&self, delay: Duration) {
+        self.delay_ms.store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
+    /// Makes the disk refuse writes, or accept them again.
+    pub fn set_full(&self, is_full: bool) {
+        self.is_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// Makes every read and write fail, or heals the disk.
+    pub fn set_failing(&self, is_failing: bool) {
+        self.is_failing.store(is_failing, Ordering::Relaxed);
+    }
+}
+
+/// Damages what a broker wrote last and has not flushed, as a bad sector would: a byte of the newest record that the
+/// journal still holds. Returns whether there was one. The broker must not run.
+///
+/// # Errors
+/// The disk's error.
+pub fn corrupt_tail(directory: &Path) -> io::Result<bool> {
+    for folder in dirs::existing_dirs(directory) {
+        if corrupt_newest(&folder)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn corrupt_newest(directory: &Path) -> io::Result<bool> {
+    let mut heads = Vec::new();
+    for path in segment_paths(directory)? {
+        heads.extend(SegmentHead::read(&path).map_err(io::Error::other)?);
+    }
+    heads.sort_unstable_by_key(|head| head.generation);
+    // The newest may hold nothing yet; together they may hold more than the memory does.
+    for head in heads.iter().rev() {
+        if corrupt_segment(&head.path)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// A flushed batch that was damaged.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DamagedBatch {
+    /// Its topic's name.
+    pub topic: String,
+    pub partition: i32,
+    /// Its first offset.
+    pub base_offset: i64,
+}
+
+/// Damages a flushed batch of a broker that does not run: in a partition, or in the largest one; the batch with an
+/// offset, or the last one. The next read detects it by its CRC. `None` if there is none.
+///
+/// # Errors
+/// The disk's error.
+pub fn corrupt_flushed(
+    directory: &Path,
+    partition: Option<PartitionId>,
+    offset: Option<i64>,
+) -> Result<Option<DamagedBatch>, StoreError> {
+    for folder in dirs::existing_dirs(directory) {
+        if let Some(damaged) = corrupt_flushed_in(&folder, partition, offset)? {
+            return Ok(Some(damaged));
+        }
+    }
+    Ok(None)
+}
+
+fn corrupt_flushed_in(
+    directory: &Path,
+    partition: Option<PartitionId>,
+    offset: Option<i64>,
+) -> Result<Option<DamagedBatch>, StoreError> {
+    let path = directory.join(DATABASE_FILE);
+    let failed = |error| StoreError::Database { path: path.clone(), error };
+    let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
+    let rows = tables.load().map_err(failed)?.rows;
+    let is_target = |row: &LogRow| match partition {
+        Some(partition) => row.partition == partition,
+        None => row.partition.topic != TopicId::METADATA,
+    };
+    let target = rows.into_iter().filter(|(_, row)| is_target(row)).max_by_key(|(_, row)| row.end_position);
+    let Some((log, row)) = target else { return Ok(None) };
+    let damaged = tables.corrupt(log, offset).map_err(failed)?;
+    Ok(damaged.map(|base_offset| DamagedBatch { topic: row.topic, partition: row.partition.partition, base_offset }))
+}
+
+/// Changes the last byte of the last record of a segment.
+pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
+    use std::os::unix::fs::FileExt;
+    let Some(replay) = read_segment(path)? else { return Ok(false) };
+    let at = (replay.end - 1) as u64;
+    let file = DataFile::open(path)?;
+    let mut byte = [0];
+    file.as_file().read_exact_at(&mut byte, at)?;
+    // A second damage must not undo the first.
+    file.write_all_at(&[byte[0].wrapping_add(1)], at)?;
+    Ok(true)
+}
+
+/// Reads a segment, if it has records.
+fn read_segment(path: &Path) -> io::Result<Option<SegmentReplay>> {
+    let replay = SegmentReplay::read(path).map_err(io::Error::other)?;
+    Ok(replay.filter(|replay| !replay.records.is_empty()))
+}
+
+/// The journal's files.
+pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with("journal-") {
+            paths.push(entry.path());
+        }
+    }
+    paths.sort_unstable();
+    Ok(paths)
+}

@@ -1,0 +1,179 @@
+//! The changes that a flush makes in the database: all writes since the last one, combined. A batch that was appended
+//! and truncated in between is never written, and only the last version of a named value is.
+//!
+//! Invariants: the result equals that of applying the writes one by one (`tests.rs` compares both). The extents follow
+//! the same rules as in the tail ([`LogBounds`]).
+//!
+//! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
+
+use crate::redb::LogRow;
+use crate::tail::{LogBounds, OpNumber, Truncation, meta_prefix};
+use bytes::Bytes;
+use kafkarium_engine::io::StorageOp;
+use kafkarium_protocol::batch::Batch;
+use kafkarium_protocol::ids::{LogId, PartitionId};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::ops::Range;
+
+/// Everything a flush changes.
+#[derive(Debug, Default)]
+pub struct FlushChanges {
+    /// Deleted logs.
+    pub deleted: Vec<LogId>,
+    /// Named values that are deleted with them, by prefix, before `meta` is applied.
+    pub deleted_prefixes: Vec<String>,
+    /// Logs that are new or changed.
+    pub logs: BTreeMap<LogId, LogChange>,
+    /// Named values that were set, or removed.
+    pub meta: BTreeMap<String, Option<Bytes>>,
+    /// The number of the last write in here.
+    pub last_op: OpNumber,
+}
+
+/// What happens to a log, in the order of the fields.
+#[derive(Debug)]
+pub struct LogChange {
+    /// It is new.
+    pub created: Option<(PartitionId, String)>,
+    /// All its batches in the database are deleted.
+    pub cleared: bool,
+    /// Batches in the database with an offset at or above this are deleted.
+    pub truncate_to: Option<i64>,
+    /// Ranges of batches in the database that are replaced, in this order.
+    pub rewrites: Vec<Rewrite>,
+    /// Batches that are appended.
+    pub appends: Vec<Batch>,
+    /// Its start has moved: batches before it can be deleted.
+    pub trimmed: bool,
+    /// Its offsets afterwards.
+    pub extent: LogBounds,
+}
+
+/// A range of the database that compaction has rewritten.
+#[derive(Debug)]
+pub struct Rewrite {
+    /// The offsets.
+    pub range: Range<i64>,
+    /// The new batches.
+    pub batches: Vec<Batch>,
+}
+
+impl FlushChanges {
+    /// Combines writes up to number `last_op` for a database that has `rows`.
+    pub fn from_ops(ops: Vec<StorageOp>, last_op: OpNumber, rows: &BTreeMap<LogId, LogRow>) -> FlushChanges {
+        let mut changes = FlushChanges { last_op, ..FlushChanges::default() };
+        for op in ops {
+            changes.add(op, rows);
+        }
+        changes
+    }
+
+    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, LogRow>) {
+        match op {
+            StorageOp::CreateLog { log, partition, topic } => {
+                self.logs.insert(log, LogChange::new(Some((partition, topic)), LogBounds { start: 0, end: 0 }));
+            }
+            StorageOp::DeleteLog { log } => {
+                self.logs.remove(&log);
+                let prefix = meta_prefix(log);
+                self.meta.retain(|key, _| !key.starts_with(&prefix));
+                self.deleted.push(log);
+                self.deleted_prefixes.push(prefix);
+            }
+            StorageOp::Append { log, batch } => {
+                if let Some(change) = self.log_change(log, rows) {
+                    change.extent.append(&batch.header);
+                    change.appends.push(batch);
+                }
+            }
+            StorageOp::Truncate { log, end_offset } => {
+                if let Some(change) = self.log_change(log, rows) {
+                    change.truncate(end_offset);
+                }
+            }
+            StorageOp::Trim { log, start_offset } => {
+                if let Some(change) = self.log_change(log, rows) {
+                    change.trimmed |= change.extent.trim(start_offset);
+                }
+            }
+            StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
+                if let Some(change) = self.log_change(log, rows) {
+                    change.rewrite(first_offset..end_offset, batches);
+                }
+            }
+            StorageOp::Reset { log, offset } => {
+                if let Some(change) = self.log_change(log, rows) {
+                    change.extent.reset(offset);
+                    change.clear();
+                }
+            }
+            StorageOp::PutMeta { key, value } => {
+                self.meta.insert(key, Some(value));
+            }
+            StorageOp::DeleteMeta { key } => {
+                self.meta.insert(key, None);
+            }
+        }
+    }
+
+    fn log_change(&mut self, log: LogId, rows: &BTreeMap<LogId, LogRow>) -> Option<&mut LogChange> {
+        match self.logs.entry(log) {
+            Entry::Occupied(entry) => Some(entry.into_mut()),
+            Entry::Vacant(_) if self.deleted.contains(&log) => None,
+            Entry::Vacant(entry) => Some(entry.insert(LogChange::new(None, rows.get(&log)?.extent))),
+        }
+    }
+}
+
+impl LogChange {
+    /// No changes yet, for a log with this extent.
+    pub fn new(created: Option<(PartitionId, String)>, extent: LogBounds) -> LogChange {
+        let (rewrites, appends) = (Vec::new(), Vec::new());
+        LogChange { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, extent }
+    }
+
+    /// Replaces batches here if they were appended since the last flush, and others in the database.
+    fn rewrite(&mut self, range: Range<i64>, mut batches: Vec<Batch>) {
+        let boundary = self.appends.first().map_or(i64::MAX, |first| first.header.base_offset);
+        let index_of = |list: &[Batch], offset| list.partition_point(|batch| batch.header.base_offset < offset);
+        let appended = batches.split_off(index_of(&batches, boundary));
+        let indexes = index_of(&self.appends, range.start)..index_of(&self.appends, range.end);
+        self.appends.splice(indexes, appended);
+        if range.start < boundary {
+            self.rewrites.push(Rewrite { range: range.start..range.end.min(boundary), batches });
+        }
+    }
+
+    /// Applies a newer log start offset: batches before it need not be written.
+    pub fn trim(&mut self, start_offset: i64) {
+        self.trimmed |= self.extent.trim(start_offset);
+        let trimmed_count = self.appends.partition_point(|batch| batch.header.last_offset() < self.extent.start);
+        self.appends.drain(..trimmed_count);
+    }
+
+    fn truncate(&mut self, end_offset: i64) {
+        match self.extent.truncate(end_offset) {
+            Truncation::Nothing => {}
+            Truncation::All(_) => self.clear(),
+            Truncation::To(end) => {
+                let retained = self.appends.partition_point(|batch| batch.header.last_offset() < end);
+                self.appends.truncate(retained);
+                if self.appends.is_empty() {
+                    for rewrite in &mut self.rewrites {
+                        rewrite.batches.retain(|batch| batch.header.last_offset() < end);
+                    }
+                    self.truncate_to = Some(self.truncate_to.map_or(end, |cut| cut.min(end)));
+                }
+            }
+        }
+    }
+
+    fn clear(&mut self) {
+        self.cleared = true;
+        self.truncate_to = None;
+        self.rewrites.clear();
+        self.appends.clear();
+        self.trimmed = false;
+    }
+}

@@ -1,0 +1,79 @@
+//! The positions in the journal of writes that wait for their flush, to read data that is no longer in memory.
+//!
+//! Invariants: a position is known from the write to the journal until its flush has ended. Data is not returned if its
+//! position was removed during the read.
+
+use super::SegmentFile;
+use crate::tail::OpNumber;
+use bytes::Bytes;
+use rustix::buffer::spare_capacity;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::sync::{Arc, PoisonError, RwLock};
+
+/// The file positions of unflushed writes, by the number of each segment's first write.
+#[derive(Debug, Default)]
+pub struct WriteLocations {
+    segments: RwLock<BTreeMap<OpNumber, SegmentLocations>>,
+}
+
+#[derive(Debug)]
+struct SegmentLocations {
+    file: Arc<SegmentFile>,
+    /// Where the payload of each write begins, in bytes from the file's beginning.
+    payload_positions: Vec<u64>,
+}
+
+impl WriteLocations {
+    /// Adds the next writes of a segment.
+    pub fn add(&self, first_op: OpNumber, file: &Arc<SegmentFile>, payload_positions: &[u64]) {
+        let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
+        let segment = segments
+            .entry(first_op)
+            .or_insert_with(|| SegmentLocations { file: Arc::clone(file), payload_positions: Vec::new() });
+        segment.payload_positions.extend_from_slice(payload_positions);
+    }
+
+    /// Removes a segment whose writes are all in the database, before its file is reused.
+    pub fn remove(&self, first_op: OpNumber) {
+        self.segments.write().unwrap_or_else(PoisonError::into_inner).remove(&first_op);
+    }
+
+    /// The first bytes of a write's payload; `None` if it is in the database by now.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn read(&self, op: OpNumber, length: usize) -> io::Result<Option<Bytes>> {
+        let Some((file, at)) = self.find(op) else { return Ok(None) };
+        let read = file.get().and_then(|file| read_exactly(file.as_file(), at, length));
+        // Its file may have been reused meanwhile.
+        if self.find(op).is_none() {
+            return Ok(None);
+        }
+        read.map(|bytes| Some(bytes.into()))
+    }
+
+    fn find(&self, op: OpNumber) -> Option<(Arc<SegmentFile>, u64)> {
+        let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
+        let (first_op, segment) = segments.range(..=op).next_back()?;
+        let at = segment.payload_positions.get(usize::try_from(op - first_op).ok()?)?;
+        Some((Arc::clone(&segment.file), *at))
+    }
+}
+
+/// Reads so many bytes of a file, without clearing the memory for them first.
+pub(super) fn read_exactly(file: &File, mut at: u64, length: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(length);
+    while bytes.len() < length {
+        match rustix::io::pread(file, spare_capacity(&mut bytes), at) {
+            Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+            Ok(read) => at += read as u64,
+            Err(rustix::io::Errno::INTR) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    // More memory may have been reserved than was asked for, and was filled.
+    bytes.truncate(length);
+    Ok(bytes)
+}

@@ -1,0 +1,417 @@
+//! Reads a segment of the journal, damaged or not, in the present format and in that of 0adaa24 (`kkjrnl01`).
+//!
+//! Invariants: a record counts only if its checksum is correct. After a damaged record the next valid one is found.
+//! Missing writes are reported, with their numbers if they are known. No input causes a panic, and the time is bounded
+//! by its length.
+//!
+//! In the first format records have no numbers, and there is no end mark: a damaged record is recognised only if
+//! another one follows it.
+
+use super::op::{self, APPEND, LAST_KIND};
+use super::{CrcSeed, END_MARK, FIXED_BYTES, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC, SEGMENT_HEADER};
+use crate::tail::OpNumber;
+use bytes::{Buf, Bytes};
+use kafkarium_engine::io::StorageOp;
+use kafkarium_protocol::batch::HEADER_SIZE;
+use kafkarium_protocol::ids::LogId;
+use std::fs::File;
+use std::io::{self, Read};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+const V1_MAGIC: &[u8; 8] = b"kkjrnl01";
+/// What every format's mark begins with; two digits follow.
+const MAGIC_PREFIX: &[u8; 6] = b"kkjrnl";
+/// `log` and `kind`, in the first format.
+const V1_FIXED_BYTES: usize = 9;
+/// The most zeros that a record can begin with: its length or its number is not 0.
+const ZEROS_MAX: usize = 15;
+/// No store has written so many operations: larger numbers are damage.
+const LARGEST_OP: OpNumber = 1 << 56;
+
+/// Why a segment cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum ReplayError {
+    /// The disk's error.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    /// Another program has written it, newer than this one.
+    #[error("it is a journal of format {0}, which this kafkarium does not know: a newer one has written it")]
+    UnknownFormat(String),
+}
+
+/// A valid write.
+#[derive(Debug, Clone)]
+pub struct JournalRecord {
+    pub number: OpNumber,
+    /// The number of the last write to the same log, 0 if that was flushed long ago; `None` in the first format.
+    pub previous: Option<OpNumber>,
+    pub log: LogId,
+    /// What was written.
+    pub op: StorageOp,
+    /// Where its payload begins, in bytes from the file's beginning.
+    pub payload_position: u64,
+}
+
+/// A position in a segment where writes are missing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SegmentDamage {
+    /// Where in the file.
+    pub at: usize,
+    /// The numbers of the writes; ends with [`OpNumber::MAX`] if it is unknown how many there were.
+    pub missing: Range<OpNumber>,
+    /// The log whose write it was, if it is a single one with a valid head.
+    pub log: Option<LogId>,
+}
+
+/// What a segment's file holds.
+#[derive(Debug)]
+pub struct SegmentReplay {
+    pub path: PathBuf,
+    /// The number of its first write.
+    pub first_op: OpNumber,
+    /// Its valid writes, in order.
+    pub records: Vec<JournalRecord>,
+    /// What is missing, in order.
+    pub damage: Vec<SegmentDamage>,
+    /// Where the records end.
+    pub end: usize,
+    pub(super) seed: CrcSeed,
+}
+
+/// What is known of a segment before it is read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SegmentHead {
+    pub path: PathBuf,
+    /// Its place among the segments.
+    pub generation: u64,
+    /// The number of its first write; 0 if unknown.
+    pub first_op: OpNumber,
+}
+
+impl SegmentHead {
+    /// Reads the beginning of a segment's file, and the rest only if that is damaged. `None` if the file is empty or retired.
+    ///
+    /// # Errors
+    /// The disk's error, or that a newer program has written it.
+    pub fn read(path: &Path) -> Result<Option<SegmentHead>, ReplayError> {
+        let mut head = Vec::with_capacity(SEGMENT_HEADER);
+        File::open(path)?.take(SEGMENT_HEADER as u64).read_to_end(&mut head)?;
+        let known = parse_head(&head).map(|(_, seed, first_op)| (seed.generation, first_op));
+        let known = match known {
+            Some(known) => Some(known),
+            None => SegmentReplay::read(path)?.map(|replay| (replay.generation(), replay.first_op)),
+        };
+        Ok(known.map(|(generation, first_op)| SegmentHead { path: path.to_owned(), generation, first_op }))
+    }
+}
+
+/// What is at a position.
+enum Frame {
+    Record(JournalRecord, usize),
+    /// A batch with a valid head and a damaged body.
+    BadBody {
+        number: OpNumber,
+        log: LogId,
+        next: usize,
+    },
+    End(OpNumber),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum JournalFormat {
+    V1,
+    Current,
+}
+
+struct SegmentReader<'a> {
+    bytes: &'a Bytes,
+    format: JournalFormat,
+    seed: CrcSeed,
+    /// The number of the next write; `None` while not even the first is known.
+    expected: Option<OpNumber>,
+    /// Whether the checksums of batches are checked.
+    checks_batches: bool,
+}
+
+impl SegmentReplay {
+    /// Reads a segment's file; `None` if it was never used, or is retired.
+    ///
+    /// # Errors
+    /// The disk's error, or that a newer program has written it.
+    pub fn read(path: &Path) -> Result<Option<SegmentReplay>, ReplayError> {
+        SegmentReplay::parse(path, &Bytes::from(std::fs::read(path)?))
+    }
+
+    /// Reads back a segment that this process has written. Batches are not checked here: each reader of a batch checks it.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn read_back(path: &Path) -> Result<Option<SegmentReplay>, ReplayError> {
+        SegmentReplay::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
+    }
+
+    /// Parses a segment.
+    ///
+    /// # Errors
+    /// If a newer program has written it.
+    pub fn parse(path: &Path, bytes: &Bytes) -> Result<Option<SegmentReplay>, ReplayError> {
+        SegmentReplay::parse_with(path, bytes, true)
+    }
+
+    fn parse_with(path: &Path, bytes: &Bytes, checks_batches: bool) -> Result<Option<SegmentReplay>, ReplayError> {
+        let (generation, salt) = parse_file_name(path);
+        let head = bytes.get(..SEGMENT_HEADER).unwrap_or_default();
+        if head.starts_with(RETIRED_MAGIC) || (!bytes.is_empty() && bytes.iter().all(|byte| *byte == 0)) {
+            return Ok(None);
+        }
+        let format = if salt.is_some() { JournalFormat::Current } else { JournalFormat::V1 };
+        let from_name = CrcSeed { generation: generation.unwrap_or(0), salt: salt.unwrap_or(0) };
+        let (format, seed, first_op) = match parse_head(head) {
+            Some((format, seed, first_op)) => (format, seed, Some(first_op)),
+            // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
+            None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => return Ok(None),
+            None => match unknown_format(head) {
+                Some(unknown) => return Err(ReplayError::UnknownFormat(unknown)),
+                None => (format, from_name, None),
+            },
+        };
+        Ok(Some(SegmentReader { bytes, format, seed, expected: first_op, checks_batches }.replay(path, first_op)))
+    }
+
+    /// Whether nothing was ever written to it.
+    pub fn is_empty(&self) -> bool {
+        self.records.is_empty() && self.damage.is_empty()
+    }
+
+    /// The number after its last write, even if that is missing; [`OpNumber::MAX`] if it is unknown how many are.
+    pub fn next_op(&self) -> OpNumber {
+        let last = self.records.last().map_or(self.first_op, |record| record.number + 1);
+        last.max(self.damage.last().map_or(0, |damage| damage.missing.end))
+    }
+
+    /// Its place among the segments.
+    pub fn generation(&self) -> u64 {
+        self.seed.generation
+    }
+}
+
+impl SegmentReader<'_> {
+    fn replay(mut self, path: &Path, first_op: Option<OpNumber>) -> SegmentReplay {
+        let mut at = SEGMENT_HEADER.min(self.bytes.len());
+        let (mut records, mut damage) = (Vec::new(), Vec::new());
+        loop {
+            let frame = self.frame_at(at).or_else(|| self.torn_end_mark(at)).or_else(|| {
+                let found = self.next_frame(at)?;
+                damage.extend(self.damage_before(at, SegmentReader::number_of(&found.1)));
+                at = found.0;
+                Some(found.1)
+            });
+            match frame {
+                Some(Frame::Record(record, next)) => {
+                    damage.extend(self.damage_before(at, record.number));
+                    self.expected = Some(record.number + 1);
+                    records.push(record);
+                    at = next;
+                }
+                Some(Frame::BadBody { number, log, next }) => {
+                    damage.extend(self.damage_before(at, number));
+                    damage.push(SegmentDamage { at, missing: number..number + 1, log: Some(log) });
+                    self.expected = Some(number + 1);
+                    at = next;
+                }
+                Some(Frame::End(next_op)) => {
+                    damage.extend(self.damage_before(at, next_op));
+                    break;
+                }
+                None => {
+                    if self.format == JournalFormat::Current {
+                        let from = self.expected.unwrap_or(0);
+                        damage.push(SegmentDamage { at, missing: from..OpNumber::MAX, log: None });
+                    }
+                    break;
+                }
+            }
+        }
+        let first = records.first().map(|record: &JournalRecord| record.number);
+        let first_op = first_op.or(first).unwrap_or(0);
+        SegmentReplay { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
+    }
+
+    /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
+    /// record. That record was never acknowledged.
+    fn torn_end_mark(&self, at: usize) -> Option<Frame> {
+        let replaced = usize::try_from(PAGE - at as u64 % PAGE).ok().filter(|replaced| *replaced < PREFIX_BYTES)?;
+        let number = self.expected.filter(|_| self.format == JournalFormat::Current)?;
+        let found = self.bytes.get(at..at + END_MARK)?;
+        let mut torn = self.seed.end_mark(number);
+        torn[..replaced.min(4)].copy_from_slice(&found[..replaced.min(4)]);
+        if replaced > 4 {
+            let length = (&found[..4]).get_u32_le();
+            let (payload, _) = self.payload(at, length, FIXED_BYTES)?;
+            let crc = self.seed.crc(length, crc_covered(payload[FIXED_BYTES - 1], payload, FIXED_BYTES)?);
+            torn[4..replaced].copy_from_slice(&crc.to_le_bytes()[..replaced - 4]);
+        }
+        (found == torn).then_some(Frame::End(number))
+    }
+
+    /// What is missing before a write.
+    fn damage_before(&mut self, at: usize, number: OpNumber) -> Option<SegmentDamage> {
+        let expected = self.expected.replace(number)?;
+        (expected < number).then_some(SegmentDamage { at, missing: expected..number, log: None })
+    }
+
+    fn number_of(frame: &Frame) -> OpNumber {
+        match frame {
+            Frame::Record(JournalRecord { number, .. }, _) | Frame::BadBody { number, .. } | Frame::End(number) => {
+                *number
+            }
+        }
+    }
+
+    /// The next valid record or end mark after a damaged place.
+    fn next_frame(&self, at: usize) -> Option<(usize, Frame)> {
+        let length = self.bytes.get(at..at + 4).map(|mut length| length.get_u32_le() as usize);
+        let expected =
+            length.and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length)).filter(|next| *next > at);
+        // The length may be right although the record is not: then the next one begins where expected.
+        let probable = expected.and_then(|next| Some((next, self.frame_at(next)?)));
+        let (at, frame) =
+            probable.or_else(|| self.candidate_positions(at + 1).find_map(|at| Some((at, self.frame_at(at)?))))?;
+        Some(match frame {
+            // Without numbers it is unknown how many are missing: at least one.
+            Frame::Record(record, next) if self.format == JournalFormat::V1 => {
+                (at, Frame::Record(JournalRecord { number: record.number + 1, ..record }, next))
+            }
+            frame => (at, frame),
+        })
+    }
+
+    /// Where records can begin from a place on: not in zeros, which are at the end of a file and where the disk has lost data.
+    fn candidate_positions(&self, from: usize) -> impl Iterator<Item = usize> {
+        let (mut at, mut next_nonzero) = (from, from);
+        std::iter::from_fn(move || {
+            if next_nonzero <= at {
+                next_nonzero = at + self.bytes.get(at..)?.iter().position(|byte| *byte != 0)?;
+            }
+            at = at.max(next_nonzero.saturating_sub(ZEROS_MAX)) + 1;
+            Some(at - 1)
+        })
+    }
+
+    fn frame_at(&self, at: usize) -> Option<Frame> {
+        match self.format {
+            JournalFormat::V1 => self.v1_frame(at),
+            JournalFormat::Current => self.current_frame(at),
+        }
+    }
+
+    fn current_frame(&self, at: usize) -> Option<Frame> {
+        let head = self.bytes.get(at..at.checked_add(END_MARK)?)?;
+        let number = (&head[8..]).get_u64_le();
+        let is_plausible = match self.expected {
+            Some(expected) => (expected..expected + LARGEST_OP).contains(&number),
+            None => (1..LARGEST_OP).contains(&number),
+        };
+        if !is_plausible {
+            return None;
+        }
+        let mut prefix = head;
+        let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
+        if length == 0 {
+            return (self.seed.crc(0, &head[8..]) == crc).then_some(Frame::End(number));
+        }
+        let (payload_position, next) = self.payload(at, length, FIXED_BYTES)?;
+        let mut fixed = &payload_position[8..];
+        let (previous, log, kind) = (fixed.get_u64_le(), LogId(fixed.get_u64_le()), fixed.get_u8());
+        if !self.is_crc_valid(length, crc, kind, payload_position, FIXED_BYTES) {
+            return None;
+        }
+        let body = self.bytes.slice(next - payload_position.len() + FIXED_BYTES..next);
+        Some(match op::parse_op(log, kind, body, self.checks_batches) {
+            Some(op) => {
+                let payload_position = (next - payload_position.len() + FIXED_BYTES) as u64;
+                Frame::Record(JournalRecord { number, previous: Some(previous), log, op, payload_position }, next)
+            }
+            None => Frame::BadBody { number, log, next },
+        })
+    }
+
+    fn v1_frame(&self, at: usize) -> Option<Frame> {
+        let mut prefix = self.bytes.get(at..at.checked_add(PREFIX_BYTES)?)?;
+        let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
+        let (payload_position, next) = self.payload(at, length, V1_FIXED_BYTES)?;
+        let (log, kind) = (LogId((&payload_position[..8]).get_u64_le()), payload_position[8]);
+        if !self.is_crc_valid(length, crc, kind, payload_position, V1_FIXED_BYTES) {
+            return None;
+        }
+        let body = self.bytes.slice(next - payload_position.len() + V1_FIXED_BYTES..next);
+        let op = op::parse_op(log, kind, body, self.checks_batches)?;
+        let log = op::log_of(&op);
+        let (number, payload_position) =
+            (self.expected.unwrap_or(1), (next - payload_position.len() + V1_FIXED_BYTES) as u64);
+        Some(Frame::Record(JournalRecord { number, previous: None, log, op, payload_position }, next))
+    }
+
+    /// What a record's length counts, and where the next record begins.
+    fn payload(&self, at: usize, length: u32, fixed: usize) -> Option<(&[u8], usize)> {
+        let from = at + PREFIX_BYTES;
+        let next = from.checked_add(usize::try_from(length).ok()?)?;
+        let payload = self.bytes.get(from..next).filter(|payload| payload.len() >= fixed)?;
+        Some((payload, next))
+    }
+
+    fn is_crc_valid(&self, length: u32, crc: u32, kind: u8, payload: &[u8], fixed: usize) -> bool {
+        let Some(crc_covered) = crc_covered(kind, payload, fixed) else { return false };
+        crc == match self.format {
+            JournalFormat::Current => self.seed.crc(length, crc_covered),
+            JournalFormat::V1 => v1_crc(self.seed.generation, length, crc_covered),
+        }
+    }
+}
+
+/// The part of a record that its checksum covers; `None` if its kind is unknown.
+fn crc_covered(kind: u8, payload: &[u8], fixed: usize) -> Option<&[u8]> {
+    let crc_covered = if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
+    crc_covered.filter(|_| (1..=LAST_KIND).contains(&kind))
+}
+
+fn v1_crc(generation: u64, length: u32, crc_covered: &[u8]) -> u32 {
+    let crc = crc32c::crc32c(&generation.to_le_bytes());
+    let crc = crc32c::crc32c_append(crc, &length.to_le_bytes());
+    crc32c::crc32c_append(crc, crc_covered)
+}
+
+/// Format, seed and first write by a segment's header. The checksum identifies a damaged mark: it fits only the right one.
+pub(super) fn parse_head(head: &[u8]) -> Option<(JournalFormat, CrcSeed, OpNumber)> {
+    let fields = head.get(MAGIC.len()..SEGMENT_HEADER)?;
+    let with_mark = |mark: &[u8; 8], to: usize| crc32c::crc32c_append(crc32c::crc32c(mark), &fields[..to]);
+    let mut rest = fields;
+    let (generation, first_op) = (rest.get_u64_le(), rest.get_u64_le());
+    let (salt, crc) = (rest.get_u32_le(), rest.get_u32_le());
+    if with_mark(MAGIC, 20) == crc {
+        return Some((JournalFormat::Current, CrcSeed { generation, salt }, first_op));
+    }
+    // In the first format the checksum has eight bytes, and no salt comes before it.
+    (with_mark(V1_MAGIC, 16) == salt && crc == 0).then_some((
+        JournalFormat::V1,
+        CrcSeed { generation, salt: 0 },
+        first_op,
+    ))
+}
+
+/// The format that a header claims, if it is none of ours.
+fn unknown_format(head: &[u8]) -> Option<String> {
+    let mark = head.get(..MAGIC.len()).filter(|mark| mark.starts_with(MAGIC_PREFIX))?;
+    let digits = &mark[MAGIC_PREFIX.len()..];
+    let is_known = mark == MAGIC || mark == V1_MAGIC;
+    (!is_known && digits.iter().all(u8::is_ascii_digit)).then(|| String::from_utf8_lossy(digits).into_owned())
+}
+
+/// Generation and salt, as a segment's name has them; the first format has no salt.
+fn parse_file_name(path: &Path) -> (Option<u64>, Option<u32>) {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let mut parts = name.split('-').skip(1);
+    let generation = parts.next().and_then(|generation| generation.parse().ok());
+    (generation, parts.next().and_then(|salt| u32::from_str_radix(salt, 16).ok()))
+}

@@ -1,0 +1,67 @@
+//! The file of a segment, which stays open during writes and for some time after. A long load fills more segments than
+//! a process can have open files.
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use crate::files::DataFile;
+use crate::lock_unpoisoned;
+
+/// The file of a journal segment, which can be closed and is then opened for each use.
+#[derive(Debug)]
+pub struct SegmentFile {
+    path: PathBuf,
+    open: Mutex<Option<Arc<DataFile>>>,
+}
+
+impl SegmentFile {
+    /// A file that is open.
+    pub fn new(path: PathBuf, file: DataFile) -> SegmentFile {
+        SegmentFile { path, open: Mutex::new(Some(Arc::new(file))) }
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The file; opened for the caller alone if it was closed.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn get(&self) -> io::Result<Arc<DataFile>> {
+        if let Some(file) = &*lock_unpoisoned(&self.open) {
+            return Ok(Arc::clone(file));
+        }
+        Ok(Arc::new(DataFile::open(&self.path)?))
+    }
+
+    /// Syncs it, and removes it from the page cache if `evicts`.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn sync(&self, evicts: bool) -> io::Result<()> {
+        let file = self.get()?;
+        file.as_file().sync_data()?;
+        if evicts {
+            evict(file.as_file());
+        }
+        Ok(())
+    }
+
+    /// Closes it after its last use.
+    pub fn close(&self) {
+        *lock_unpoisoned(&self.open) = None;
+    }
+}
+
+#[cfg(target_os = "linux")]
+fn evict(file: &File) {
+    // Only advice: pages that stay do no harm.
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
+}
+
+/// macOS has no such call.
+#[cfg(not(target_os = "linux"))]
+fn evict(_: &File) {}

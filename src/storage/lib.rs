@@ -1,0 +1,484 @@
+//! A broker's store: logs of record batches and small named values, with the guarantees of the durability mode.
+//!
+//! The path of a write: memory (`tail.rs`, readable at once) → journal (`journal/mod.rs`, survives the end of the process and, after a sync, a power
+//! failure) → flush to the database (`flush.rs`, `redb/mod.rs`), each second or, on a busy broker, later. A broker's thread has a [`BrokerStore`];
+//! its background threads are in `storage_thread.rs`, and `memory.rs` is the store without files.
+//!
+//! Invariants: persisted data survives every end of the process, and synced data every power failure. After a restart both are a prefix of what was
+//! written. The broker's thread never waits for a write.
+//!
+//! Not here: what is written and why (the engine), and the active faults (`live/faults.rs`).
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod backlog;
+mod checked_file;
+mod dirs;
+mod disk;
+pub mod durable_file;
+mod faults;
+pub mod files;
+mod flush;
+mod full_segment;
+mod journal;
+mod load_meter;
+mod memory;
+mod overlay;
+mod recovery;
+mod redb;
+mod start_offsets;
+mod storage_thread;
+mod tail;
+
+pub use faults::{DamagedBatch, corrupt_flushed, corrupt_tail};
+pub use memory::MemoryStore;
+pub use recovery::compact;
+pub use redb::DatabaseError;
+
+use bytes::Bytes;
+use dirs::DirStores;
+use disk::DiskStore;
+use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::LogId;
+use std::any::Any;
+use std::io;
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::Sender;
+use std::sync::{Arc, PoisonError};
+use std::time::{Duration, Instant};
+
+/// When a write counts as persisted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Durability {
+    /// Once it is in the operating system's cache: survives the end of the process.
+    #[default]
+    Process,
+    /// Once it is on the disk: survives a power loss.
+    Sync,
+    /// At once: there are no files.
+    Memory,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoreOptions {
+    /// How many log directories the broker has.
+    pub log_dirs: u8,
+    /// When a write counts as persisted.
+    pub durability: Durability,
+    /// Bytes of batches that may wait for their flush before the store has no room.
+    pub tail_bytes: u64,
+    /// Bytes of batches kept in memory for readers.
+    pub hot_bytes: u64,
+    /// redb's own cache, in bytes. If it has room for twice the changes of a flush, redb writes them once, and else reads them back and writes them again.
+    pub cache_bytes: usize,
+    /// Bytes of batches in a segment of the journal, and so in a flush.
+    pub flush_bytes: u64,
+    /// Bytes of batches that make a flush due, except in a flood: what a start after `kill -9` may have to read.
+    pub backlog_bytes: u64,
+    /// Bytes of batches that may wait for a sync before clients wait. With more, the operating system would start to write
+    /// them all at once, and a vote would wait behind them until the quorum elects another leader.
+    pub unsynced_bytes: u64,
+    /// Bytes of waiting batches beyond which segments leave the page cache after their sync. Filling memory that was just
+    /// freed takes a quarter of the time on a virtual machine, and other programs keep their cached files.
+    pub cached_bytes: u64,
+    /// Bytes of flushed segments whose files are kept for reuse during a load, and for `busy_interval` after it.
+    pub spare_bytes: u64,
+    /// Bytes that a broker writes and reads in a quarter of a second when its clients leave no time for flushes.
+    pub flood_bytes: u64,
+    /// Age of a write that makes a flush due.
+    pub flush_interval: Duration,
+    /// The time within which a busy broker flushes or syncs a write.
+    pub busy_interval: Duration,
+    /// Bytes of batches a store in memory may hold.
+    pub memory_limit_bytes: Option<u64>,
+}
+
+impl Default for StoreOptions {
+    fn default() -> StoreOptions {
+        const MIB: u64 = 1024 * 1024;
+        StoreOptions {
+            log_dirs: 1,
+            durability: Durability::Process,
+            tail_bytes: 32 * 1024 * MIB,
+            hot_bytes: 16 * MIB,
+            cache_bytes: 16 * 1024 * 1024,
+            flush_bytes: 6 * MIB,
+            backlog_bytes: 448 * MIB,
+            unsynced_bytes: 512 * MIB,
+            cached_bytes: 1024 * MIB,
+            spare_bytes: 512 * MIB,
+            flood_bytes: 16 * MIB,
+            flush_interval: Duration::from_secs(1),
+            busy_interval: Duration::from_secs(10),
+            memory_limit_bytes: None,
+        }
+    }
+}
+
+/// What a store's threads report to the broker's host.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum StoreEvent {
+    /// Everything up to the persist with this number is as safe as promised.
+    Persisted {
+        /// The number.
+        seq: u64,
+    },
+    /// The store accepts writes again.
+    HasCapacity,
+    /// The disk has failed: nothing more will be persisted until the store is opened again.
+    Failed {
+        /// The disk's error.
+        reason: String,
+    },
+}
+
+/// Receives a store's events. Called from its threads; must not block.
+pub type StoreListener = Arc<dyn Fn(StoreEvent) + Send + Sync>;
+
+/// Why a store cannot be opened or closed.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "the fields are named for what they hold")]
+pub enum StoreError {
+    /// A file cannot be used.
+    #[error("{}: {error}", path.display())]
+    Io { path: PathBuf, error: io::Error },
+    /// The database cannot be used.
+    #[error("{}: {error}", path.display())]
+    Database { path: PathBuf, error: DatabaseError },
+    /// Another program has written it, newer than this one.
+    #[error(
+        "{} has format {format}, which this kafkarium does not know: a newer one has written it. Start that one, or name \
+         another folder",
+        path.display()
+    )]
+    NewerFormat { path: PathBuf, format: String },
+    /// The disk had failed.
+    #[error("the disk has failed: {reason}")]
+    Failed { reason: String },
+}
+
+/// How a store may end without being closed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CrashKind {
+    /// The process ends, but not the machine.
+    Kill,
+    /// The machine stops: unsynced writes are lost.
+    PowerLoss,
+}
+
+/// A broker's store, as its thread holds it. Dropping it is [`CrashKind::Kill`].
+pub struct BrokerStore {
+    inner: StoreBackend,
+    control: StoreControl,
+}
+
+enum StoreBackend {
+    Disk(Box<DiskStore>),
+    /// Several log directories.
+    Dirs(DirStores),
+    Memory(Box<MemoryBackend>),
+}
+
+struct MemoryBackend {
+    store: MemoryStore,
+    notify: StoreListener,
+    sync_interval: Duration,
+    unsynced_since: Option<Instant>,
+    /// Whether the broker waits for room.
+    awaits_capacity: AtomicBool,
+}
+
+impl BrokerStore {
+    /// Opens or creates the store in a directory.
+    ///
+    /// # Errors
+    /// If it cannot be read, or is in use.
+    pub fn open(directory: &Path, options: StoreOptions, notify: StoreListener) -> Result<BrokerStore, StoreError> {
+        if options.log_dirs > 1 {
+            let dirs = DirStores::open(directory, &options, &notify)?;
+            let control = StoreControl::from_disks(dirs.stores());
+            return Ok(BrokerStore { inner: StoreBackend::Dirs(dirs), control });
+        }
+        let disk = DiskStore::open(directory, options, notify)?;
+        let control = StoreControl::from_disks([&disk]);
+        Ok(BrokerStore { inner: StoreBackend::Disk(Box::new(disk)), control })
+    }
+
+    /// A store without files, with the state that the host has kept.
+    pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: StoreListener) -> BrokerStore {
+        let control = StoreControl { memory_bytes: Arc::new(AtomicU64::new(store.bytes())), disks: Vec::new() };
+        let memory = MemoryBackend {
+            store,
+            notify,
+            sync_interval: options.flush_interval,
+            unsynced_since: None,
+            awaits_capacity: AtomicBool::new(false),
+        };
+        BrokerStore { inner: StoreBackend::Memory(Box::new(memory)), control }
+    }
+
+    /// Makes everything written since the last call safe. True if it is already; otherwise [`StoreEvent::Persisted`]
+    /// with `seq` follows.
+    pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
+        match &mut self.inner {
+            StoreBackend::Disk(disk) => disk.persist(seq, sync),
+            StoreBackend::Dirs(dirs) => dirs.persist(seq, sync),
+            StoreBackend::Memory(memory) => {
+                memory.persist(sync);
+                self.control.memory_bytes.store(memory.store.bytes(), Ordering::Relaxed);
+                true
+            }
+        }
+    }
+
+    /// Closes the store. Returns it if it is in memory.
+    ///
+    /// # Errors
+    /// If the disk has failed.
+    pub fn close(self) -> Result<Option<MemoryStore>, StoreError> {
+        match self.inner {
+            StoreBackend::Disk(disk) => disk.close().map(|()| None),
+            StoreBackend::Dirs(dirs) => dirs.close().map(|()| None),
+            StoreBackend::Memory(mut memory) => {
+                memory.store.mark_synced();
+                memory.store.set_clean(true);
+                Ok(Some(memory.store))
+            }
+        }
+    }
+
+    /// Ends at once. Returns the remaining logs, and a store in memory.
+    ///
+    /// # Errors
+    /// If the files cannot be brought into the state that the crash would have left.
+    pub fn crash(self, kind: CrashKind) -> Result<(Vec<LogInfo>, Option<MemoryStore>), StoreError> {
+        match self.inner {
+            StoreBackend::Disk(disk) => Ok((disk.crash(kind)?, None)),
+            StoreBackend::Dirs(dirs) => Ok((dirs.crash(kind)?, None)),
+            StoreBackend::Memory(mut memory) => {
+                if kind == CrashKind::PowerLoss {
+                    memory.sync_if_due();
+                    memory.store.lose_power();
+                }
+                memory.store.set_clean(false);
+                Ok((memory.store.logs(), Some(memory.store)))
+            }
+        }
+    }
+
+    /// The end offset of a log that survives a power loss.
+    pub fn synced_up_to(&self, log: LogId) -> Option<i64> {
+        match &self.inner {
+            StoreBackend::Disk(disk) => disk.synced_up_to(log),
+            StoreBackend::Dirs(dirs) => dirs.stores().get(log.dir().index())?.synced_up_to(log),
+            StoreBackend::Memory(memory) => memory.store.synced_up_to(log),
+        }
+    }
+
+    /// Whether clients may write; if not, [`StoreEvent::HasCapacity`] follows. They wait earlier than followers
+    /// ([`LogRead::has_capacity`]), so that a slow disk delays producers before followers leave the ISR.
+    pub fn has_client_capacity(&self) -> bool {
+        match &self.inner {
+            StoreBackend::Disk(disk) => disk.has_client_capacity(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_client_capacity),
+            StoreBackend::Memory(_) => self.has_capacity(),
+        }
+    }
+
+    /// Every log as a power loss would leave it.
+    pub fn synced_infos(&self) -> Vec<LogInfo> {
+        match &self.inner {
+            StoreBackend::Disk(disk) => disk.synced_infos(),
+            StoreBackend::Dirs(dirs) => dirs.stores().iter().flat_map(DiskStore::synced_infos).collect(),
+            StoreBackend::Memory(memory) => memory.store.synced_infos(),
+        }
+    }
+
+    /// Faults and metrics, for other threads than the broker's.
+    pub fn control(&self) -> StoreControl {
+        self.control.clone()
+    }
+
+    fn log_reader(&self) -> &dyn LogRead {
+        match &self.inner {
+            StoreBackend::Disk(disk) => disk.as_ref(),
+            StoreBackend::Dirs(dirs) => dirs,
+            StoreBackend::Memory(memory) => &memory.store,
+        }
+    }
+}
+
+impl MemoryBackend {
+    fn persist(&mut self, sync: bool) {
+        self.sync_if_due();
+        if sync {
+            self.store.mark_synced();
+            self.unsynced_since = None;
+        } else {
+            self.unsynced_since.get_or_insert_with(Instant::now);
+        }
+        if self.store.has_capacity() && self.awaits_capacity.swap(false, Ordering::Relaxed) {
+            (self.notify)(StoreEvent::HasCapacity);
+        }
+    }
+
+    /// Writes older than a second count as synced, as the operating system would have done it.
+    fn sync_if_due(&mut self) {
+        if self.unsynced_since.is_some_and(|since| since.elapsed() >= self.sync_interval) {
+            self.store.mark_synced();
+            self.unsynced_since = None;
+        }
+    }
+}
+
+impl LogRead for BrokerStore {
+    fn logs(&self) -> Vec<LogInfo> {
+        self.log_reader().logs()
+    }
+
+    fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, ReadError> {
+        self.log_reader().read(log, from, max_bytes)
+    }
+
+    fn scan(
+        &self,
+        log: LogId,
+        from: i64,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<(), ReadError> {
+        self.log_reader().scan(log, from, visit)
+    }
+
+    fn meta(&self, key: &str) -> Option<Bytes> {
+        self.log_reader().meta(key)
+    }
+
+    fn meta_keys(&self, prefix: &str) -> Vec<String> {
+        self.log_reader().meta_keys(prefix)
+    }
+
+    fn has_capacity(&self) -> bool {
+        let has_capacity = self.log_reader().has_capacity();
+        if let StoreBackend::Memory(memory) = &self.inner
+            && !has_capacity
+        {
+            memory.awaits_capacity.store(true, Ordering::Relaxed);
+        }
+        has_capacity
+    }
+
+    fn was_clean(&self) -> bool {
+        self.log_reader().was_clean()
+    }
+
+    fn excess_bytes(&self) -> u64 {
+        self.log_reader().excess_bytes()
+    }
+}
+
+impl LogStore for BrokerStore {
+    fn write(&mut self, op: StorageOp) {
+        match &mut self.inner {
+            StoreBackend::Disk(disk) => disk.write(op),
+            StoreBackend::Dirs(dirs) => dirs.write(op),
+            StoreBackend::Memory(memory) => memory.store.write(op),
+        }
+    }
+}
+
+/// A store seen from outside its broker's thread.
+#[derive(Clone)]
+pub struct StoreControl {
+    memory_bytes: Arc<AtomicU64>,
+    /// One for each log directory; none in memory.
+    disks: Vec<DiskControl>,
+}
+
+#[derive(Clone)]
+struct DiskControl {
+    shared: Arc<faults::StoreShared>,
+    tables: Arc<redb::LogDatabase>,
+    jobs: Sender<storage_thread::JournalJob>,
+}
+
+impl StoreControl {
+    fn from_disks<'a>(stores: impl IntoIterator<Item = &'a DiskStore>) -> StoreControl {
+        let disks = stores.into_iter().map(DiskStore::control).collect();
+        StoreControl { memory_bytes: Arc::default(), disks }
+    }
+
+    /// Every write to the disk takes so much longer from now on; zero ends it. Without files nothing happens.
+    pub fn set_disk_delay(&self, delay: Duration) {
+        self.disks.iter().for_each(|disk| disk.shared.set_delay(delay));
+    }
+
+    /// Makes the disk refuse writes from now on, or accept them again (after a restart of the broker).
+    pub fn set_disk_full(&self, is_full: bool) {
+        self.disks.iter().for_each(|disk| disk.shared.set_full(is_full));
+    }
+
+    /// Makes every read and write fail from now on, or heals the disk (after a restart of the broker).
+    pub fn set_disk_failing(&self, is_failing: bool) {
+        self.disks.iter().for_each(|disk| disk.shared.set_failing(is_failing));
+    }
+
+    /// Damages a batch that is in the database: the one that holds an offset, or the log's last one. Found by its next
+    /// reader. Returns the offset it begins at; `None` if it is not there (it may not have been flushed yet).
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn corrupt(&self, log: LogId, offset: Option<i64>) -> std::io::Result<Option<i64>> {
+        let Some(disk) = self.disks.get(log.dir().index()) else { return Ok(None) };
+        disk.tables.corrupt(log, offset).map_err(std::io::Error::other)
+    }
+
+    /// Damages the newest record in the journal of a log's directory: found at the next start, if it is not flushed before.
+    pub fn corrupt_tail(&self, log: LogId) {
+        if let Some(disk) = self.disks.get(log.dir().index()) {
+            drop(disk.jobs.send(storage_thread::JournalJob::CorruptTail));
+        }
+    }
+
+    /// Bytes of the store: of its database and what only the journal has, or in memory.
+    pub fn bytes(&self) -> u64 {
+        let on_disk = |disk: &DiskControl| {
+            let flushed = disk.shared.flushed_bytes.load(Ordering::Acquire);
+            let journaled = disk.shared.journaled_bytes.load(Ordering::Acquire);
+            disk.tables.file_bytes() + journaled.saturating_sub(flushed)
+        };
+        match self.disks.is_empty() {
+            false => self.disks.iter().map(on_disk).sum(),
+            true => self.memory_bytes.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Flushes done since the store was opened.
+    pub fn flushes(&self) -> u64 {
+        self.disks.iter().map(|disk| disk.shared.flushes.load(Ordering::Relaxed)).sum()
+    }
+
+    /// Why the disk has failed, if it has.
+    pub fn failure(&self) -> Option<String> {
+        self.disks.iter().find_map(|disk| disk.shared.failure())
+    }
+}
+
+/// A listener that discards all events, for tools that only read.
+pub fn ignore_events() -> StoreListener {
+    Arc::new(|_| ())
+}
+
+/// The message of a panic.
+pub fn panic_message(panic: &(dyn Any + Send)) -> String {
+    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+    let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
+    text.unwrap_or_else(|| "a panic without a message".to_owned())
+}
+
+/// Takes a lock even after a panic: every change under it is complete at once, so its data is valid.
+fn lock_unpoisoned<T: ?Sized>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    lock.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,563 @@
+//! The database: one redb file per broker. Each flush is one transaction.
+//!
+//! A log is a stream of bytes: its batches one after another, split every 65,512 bytes (a redb page of 64 KiB without its own 24 bytes) into values
+//! of one table for all logs. The last value of a flush may be shorter, and is never extended later. A second table has the positions at which some
+//! batches start in the stream: at least the first batch that starts in each value. Extents, names, named values and the number of the last write are
+//! in the same transaction, so the file is consistent whenever it is opened.
+//!
+//! Batches that compaction has rewritten are in a third table, by their first offset, because they may be longer than before and the stream has no
+//! room for them. They leave a gap in the stream; the first batch after a gap starts a value and is in the index (`redb/rewriting.rs`). A log is both
+//! tables, merged by offset.
+//!
+//! Invariants: the first batch of a log is in the index, so a search never starts in the middle of a batch. Positions only grow, also after a
+//! truncation to zero, so a later flush never reuses a key for other bytes before the key was removed.
+//!
+//! Not here: writes between flushes, and any cache of batches (`tail.rs`).
+
+mod holes;
+mod rewriting;
+mod salvage;
+mod snapshot;
+mod stream;
+mod writer;
+
+pub use salvage::{OpenedDatabase, open};
+
+use crate::checked_file::{CheckedFile, checksums_path};
+use crate::files;
+use crate::flush::FlushChanges;
+use crate::tail::{LogBounds, OpNumber};
+use crate::{lock_unpoisoned, panic_message};
+use bytes::{Buf, BufMut, Bytes};
+use holes::DamagedRanges;
+use kafkarium_engine::panics::{caught, silence_expected};
+use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
+use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError};
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::{ControlFlow, Range};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use stream::{floor_value, locate, missing_byte_error, walk_headers};
+use writer::FlushWriter;
+
+/// The size of a full value: with redb's 24 bytes beside it exactly one page of 64 KiB. One byte more would take 128
+/// KiB.
+pub const VALUE_SIZE: usize = 65_512;
+
+const DATA: TableDefinition<(u64, u64), &[u8]> = TableDefinition::new("data");
+const INDEX: TableDefinition<(u64, i64), u64> = TableDefinition::new("index");
+/// Runs of batches that were rewritten, each at most [`VALUE_SIZE`] unless it is a single batch.
+const REWRITTEN: TableDefinition<(u64, i64), &[u8]> = TableDefinition::new("rewritten");
+const LOGS: TableDefinition<u64, &[u8]> = TableDefinition::new("logs");
+const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
+const STORE: TableDefinition<&str, u64> = TableDefinition::new("store");
+
+/// The layout's version, under [`FORMAT_KEY`].
+const FORMAT: u64 = 1;
+const FORMAT_KEY: &str = "format";
+const FLUSHED_KEY: &str = "flushed";
+
+type Result<T> = std::result::Result<T, DatabaseError>;
+
+/// The extension of a database until it is complete.
+const TEMP_EXTENSION: &str = "redb.making";
+
+/// What went wrong in the database.
+#[derive(Debug, thiserror::Error)]
+pub enum DatabaseError {
+    /// redb or the disk. After it the database takes no more writes until it is opened again.
+    #[error("{0}")]
+    Redb(redb::Error),
+    /// The file does not hold what we wrote.
+    #[error("damaged: {0}")]
+    Damaged(String),
+    /// Some of a log's offsets cannot be read; the others can.
+    #[error("the offsets {} to {} are damaged on the disk", _0.start, _0.end - 1)]
+    Hole(
+        /// The offsets, from the end of one batch to the beginning of another.
+        Range<i64>,
+    ),
+}
+
+impl From<redb::Error> for DatabaseError {
+    fn from(error: redb::Error) -> DatabaseError {
+        match error {
+            redb::Error::Corrupted(found) => DatabaseError::Damaged(found),
+            // A thread has panicked because of invalid data.
+            redb::Error::LockPoisoned(_) => DatabaseError::Damaged(error.to_string()),
+            redb::Error::Io(error)
+                if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
+            {
+                DatabaseError::Damaged(error.to_string())
+            }
+            error => DatabaseError::Redb(error),
+        }
+    }
+}
+
+macro_rules! from_redb {
+    ($($error:ty),*) => { $(
+        impl From<$error> for DatabaseError {
+            fn from(error: $error) -> DatabaseError {
+                redb::Error::from(error).into()
+            }
+        }
+    )* };
+}
+from_redb!(
+    redb::DatabaseError,
+    redb::TransactionError,
+    redb::TableError,
+    redb::StorageError,
+    redb::CommitError,
+    redb::SetDurabilityError,
+    redb::CompactionError
+);
+
+/// What the database knows of a log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogRow {
+    pub partition: PartitionId,
+    /// The topic's name.
+    pub topic: String,
+    /// The log's offsets.
+    pub extent: LogBounds,
+    /// Where the stream ends.
+    pub end_position: u64,
+}
+
+impl LogRow {
+    fn encode(&self) -> Vec<u8> {
+        let mut to = Vec::with_capacity(64 + self.topic.len());
+        to.put_slice(self.partition.topic.0.as_bytes());
+        to.put_i32_le(self.partition.partition);
+        to.put_i64_le(self.extent.start);
+        to.put_i64_le(self.extent.end);
+        to.put_u64_le(self.end_position);
+        to.put_slice(self.topic.as_bytes());
+        to
+    }
+
+    fn decode(mut from: &[u8]) -> Option<LogRow> {
+        let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
+        from.advance(16);
+        let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
+        let extent = LogBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
+        let end_position = from.try_get_u64_le().ok()?;
+        Some(LogRow { partition, topic: String::from_utf8(from.to_vec()).ok()?, extent, end_position })
+    }
+}
+
+/// Everything but the batches.
+#[derive(Debug, Default)]
+pub struct DatabaseContents {
+    pub rows: BTreeMap<LogId, LogRow>,
+    /// The named values.
+    pub meta: BTreeMap<String, Bytes>,
+    /// The number of the last write that is in here.
+    pub flushed: OpNumber,
+}
+
+/// A broker's database. Created at its first flush: a broker that has written nothing has no file.
+#[derive(Debug)]
+pub struct LogDatabase {
+    path: PathBuf,
+    cache_bytes: usize,
+    database: RwLock<Option<Arc<Database>>>,
+    snapshot: snapshot::SnapshotCache,
+    /// Offsets that are known to be unreadable.
+    holes: Mutex<DamagedRanges>,
+    /// The number of the last write in it.
+    flushed: AtomicU64,
+}
+
+impl LogDatabase {
+    /// Opens the database if there is one, damaged or not: reads detect the damage.
+    ///
+    /// # Errors
+    /// If the file cannot be opened, is in use, or is no database.
+    pub fn open(path: &Path, cache_bytes: usize) -> Result<LogDatabase> {
+        let tables = LogDatabase::new(path, cache_bytes);
+        let temp_path = path.with_extension(TEMP_EXTENSION);
+        // An open database has checksums, so only an interrupted `put_in_place` leaves these files.
+        if path.exists() && !checksums_path(path).exists() && checksums_path(&temp_path).exists() {
+            tables.install(&temp_path)?;
+        }
+        match std::fs::metadata(path) {
+            Ok(found) if found.len() == 0 => return Err(DatabaseError::Damaged("the file is empty".to_owned())),
+            Ok(_) => drop(tables.open_or_create()?),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(io_error(error)),
+        }
+        Ok(tables)
+    }
+
+    fn new(path: &Path, cache_bytes: usize) -> LogDatabase {
+        LogDatabase {
+            path: path.to_owned(),
+            cache_bytes,
+            database: RwLock::default(),
+            snapshot: snapshot::SnapshotCache::default(),
+            holes: Mutex::default(),
+            flushed: AtomicU64::new(0),
+        }
+    }
+
+    fn current(&self) -> Option<Arc<Database>> {
+        self.database.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn open_or_create(&self) -> Result<Arc<Database>> {
+        if let Some(database) = self.current() {
+            return Ok(database);
+        }
+        let database = Arc::new(if self.path.exists() { self.open_at(&self.path)? } else { self.create_new()? });
+        *self.database.write().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(&database));
+        Ok(database)
+    }
+
+    fn open_at(&self, path: &Path) -> Result<Database> {
+        silence_expected();
+        let file = CheckedFile::open(path).map_err(io_error)?;
+        catch_damage(|| {
+            let mut builder = Database::builder();
+            builder.set_cache_size(self.cache_bytes);
+            Ok(builder.create_with_backend(file)?)
+        })
+    }
+
+    /// Creates the database under another name: if the process ends during the creation, redb never recognises the file
+    /// as its own.
+    fn create_new(&self) -> Result<Database> {
+        let temp_path = self.path.with_extension(TEMP_EXTENSION);
+        files::remove_file(&temp_path).map_err(io_error)?;
+        let database = self.open_at(&temp_path)?;
+        self.install(&temp_path)?;
+        Ok(database)
+    }
+
+    /// Gives a complete database its name. Its checksums follow last: beside another database they would make that one seem damaged.
+    fn install(&self, temp_path: &Path) -> Result<()> {
+        files::remove_file(&checksums_path(&self.path))
+            .and_then(|()| if temp_path.exists() { files::rename(temp_path, &self.path) } else { Ok(()) })
+            .and_then(|()| files::rename(&checksums_path(temp_path), &checksums_path(&self.path)))
+            .and_then(|()| self.path.parent().map_or(Ok(()), files::sync_folder))
+            .map_err(io_error)
+    }
+
+    /// Reads everything but the batches.
+    ///
+    /// # Errors
+    /// The disk's error, or another format.
+    pub fn load(&self) -> Result<DatabaseContents> {
+        catch_damage(|| self.load_all())
+    }
+
+    fn load_all(&self) -> Result<DatabaseContents> {
+        let mut contents = DatabaseContents::default();
+        let Some(database) = self.current() else { return Ok(contents) };
+        let read = database.begin_read()?;
+        let store = match read.open_table(STORE) {
+            Ok(store) => store,
+            // Created, but never flushed to.
+            Err(TableError::TableDoesNotExist(_)) => return Ok(contents),
+            Err(error) => return Err(error.into()),
+        };
+        match store.get(FORMAT_KEY)?.map(|format| format.value()) {
+            Some(FORMAT) => {}
+            other => return Err(DatabaseError::Damaged(format!("format {other:?} where {FORMAT} is expected"))),
+        }
+        contents.flushed = store.get(FLUSHED_KEY)?.map_or(0, |flushed| flushed.value());
+        for entry in read.open_table(LOGS)?.iter()? {
+            let (id, row) = entry?;
+            let id = id.value();
+            let row = LogRow::decode(row.value()).ok_or_else(|| DatabaseError::Damaged(format!("row of log {id}")))?;
+            contents.rows.insert(LogId(id), row);
+        }
+        for entry in read.open_table(META)?.iter()? {
+            let (key, value) = entry?;
+            contents.meta.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
+        }
+        *lock_unpoisoned(&self.holes) = DamagedRanges::load(&read)?;
+        self.flushed.store(contents.flushed, Ordering::Release);
+        Ok(contents)
+    }
+
+    /// Adds the batches from the one with the first of these offsets (or the first after it) to the last one that ends
+    /// within them: the first in any case, more while their total size stays within `max_bytes`. Returns whether there
+    /// are no more.
+    ///
+    /// # Errors
+    /// The disk's error, or [`DatabaseError::Hole`] where the first of them cannot be read.
+    pub fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+        let (intact, is_all) = self.up_to_hole(log, within)?;
+        let before = into.len();
+        match catch_damage(|| self.read_intact(log, intact.clone(), max_bytes, into)) {
+            Ok(is_complete) => Ok(is_complete && is_all),
+            Err(DatabaseError::Damaged(_)) => {
+                into.truncate(before);
+                Ok(self.read_in_parts(log, intact, max_bytes, into)? && is_all)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The part of these offsets that lies before the first known hole, and whether that is all of them.
+    fn up_to_hole(&self, log: LogId, within: Range<i64>) -> Result<(Range<i64>, bool)> {
+        match lock_unpoisoned(&self.holes).first_within(log, &within) {
+            Some(hole) if hole.start <= within.start => Err(DatabaseError::Hole(hole)),
+            Some(hole) => Ok((within.start..hole.start, false)),
+            None => Ok((within, true)),
+        }
+    }
+
+    fn read_intact(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+        let Some(database) = self.current() else { return Ok(true) };
+        self.snapshot.get_or_open(&database)?.read(log, within, max_bytes, into)
+    }
+
+    /// Flips the last byte of the batch that holds an offset, or of the last one, as a bad sector would. Returns the
+    /// offset it begins at; `None` if there is no such batch here.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn corrupt(&self, log: LogId, offset: Option<i64>) -> Result<Option<i64>> {
+        let Some(database) = self.current() else { return Ok(None) };
+        self.snapshot.clear();
+        let mut write = database.begin_write()?;
+        write.set_quick_repair(true);
+        let mut found = None;
+        {
+            if let Some(offset) = offset {
+                found = rewriting::corrupt(&mut write.open_table(REWRITTEN)?, log, offset)?;
+            }
+            let mut data = write.open_table(DATA)?;
+            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| LogRow::decode(row.value()));
+            let end = end.map_or(0, |row| row.end_position);
+            let from = locate(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
+            let from = if found.is_some() { None } else { from };
+            walk_headers(&data, log, from.unwrap_or(end), end, |header, position| {
+                if offset.is_none_or(|offset| header.base_offset <= offset && offset <= header.last_offset()) {
+                    found = Some((header.base_offset, position + header.size() as u64 - 1));
+                }
+                ControlFlow::Continue(())
+            })?;
+            if let Some((_, at)) = found.filter(|(_, at)| *at < u64::MAX) {
+                let (key, value) = floor_value(&data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
+                let mut value = value.to_vec();
+                let byte = usize::try_from(at - key).ok().and_then(|index| value.get_mut(index));
+                let byte = byte.ok_or_else(|| missing_byte_error(log, at))?;
+                // A second damage must not undo the first.
+                *byte = byte.wrapping_add(1);
+                data.insert((log.0, key), value.as_slice())?;
+            }
+        }
+        write.commit()?;
+        self.snapshot.clear();
+        Ok(found.map(|(base_offset, _)| base_offset))
+    }
+
+    /// Visits the headers of the batches that end within these offsets, from the one that holds the first of them on.
+    ///
+    /// # Errors
+    /// The disk's error, or [`DatabaseError::Hole`] at the first offset that cannot be read.
+    pub fn scan(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>> {
+        let (intact, is_all) = self.up_to_hole(log, within.clone())?;
+        let (mut next, mut is_visiting) = (intact.start, false);
+        let scanned = catch_damage(|| {
+            self.scan_intact(log, intact.clone(), &mut |header| {
+                next = header.next_offset();
+                is_visiting = true;
+                let flow = visit(header);
+                is_visiting = false;
+                flow
+            })
+        });
+        match scanned {
+            Ok(ControlFlow::Continue(())) if !is_all => self.scan(log, intact.end..within.end, visit),
+            Err(DatabaseError::Damaged(reason)) => {
+                assert!(!is_visiting, "{reason}");
+                self.scan_in_parts(log, next..within.end, visit)
+            }
+            scanned => scanned,
+        }
+    }
+
+    fn scan_intact(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>> {
+        let Some(database) = self.current() else { return Ok(ControlFlow::Continue(())) };
+        self.snapshot.get_or_open(&database)?.scan(log, within, visit)
+    }
+
+    /// Applies a flush in one synced transaction, and updates `rows`, the database's logs. If the file is damaged where
+    /// it has to be changed, a new one with everything that can be read replaces it first.
+    ///
+    /// # Errors
+    /// The disk's error; the database refuses further writes then.
+    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogRow>) -> Result<()> {
+        let touched = changes.deleted.iter().chain(changes.logs.keys());
+        let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
+        match catch_damage(|| self.commit_all(changes, rows)) {
+            Err(DatabaseError::Damaged(reason)) => {
+                for (log, row) in before {
+                    match row {
+                        Some(row) => rows.insert(log, row),
+                        None => rows.remove(&log),
+                    };
+                }
+                // The caller knows the logs, even if the table of their names is damaged.
+                self.rebuild(rows, &reason, None)?;
+                catch_damage(|| self.commit_all(changes, rows))
+            }
+            committed => committed,
+        }
+    }
+
+    fn commit_all(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogRow>) -> Result<()> {
+        let database = self.open_or_create()?;
+        let mut holes = lock_unpoisoned(&self.holes).clone();
+        let had_holes = !holes.is_empty();
+        self.snapshot.clear();
+        let mut write = database.begin_write()?;
+        // After a crash the database then opens in milliseconds, without a full scan.
+        write.set_quick_repair(true);
+        {
+            let mut writer = FlushWriter {
+                data: write.open_table(DATA)?,
+                index: write.open_table(INDEX)?,
+                rewritten: write.open_table(REWRITTEN)?,
+                logs: write.open_table(LOGS)?,
+            };
+            let mut meta = write.open_table(META)?;
+            for log in &changes.deleted {
+                holes.remove_log(*log);
+                writer.clear(*log)?;
+                writer.logs.remove(log.0)?;
+                rows.remove(log);
+            }
+            for (log, change) in &changes.logs {
+                holes.apply(*log, change);
+                let row = writer.apply(*log, change, rows.remove(log))?;
+                writer.logs.insert(log.0, row.encode().as_slice())?;
+                rows.insert(*log, row);
+            }
+            for prefix in &changes.deleted_prefixes {
+                let end = format!("{prefix}\u{10FFFF}");
+                meta.retain_in(prefix.as_str()..end.as_str(), |_, _| false)?;
+            }
+            for (key, value) in &changes.meta {
+                match value {
+                    Some(value) => drop(meta.insert(key.as_str(), value.as_ref())?),
+                    None => drop(meta.remove(key.as_str())?),
+                }
+            }
+            if had_holes {
+                holes.save(&mut write.open_table(holes::TABLE)?)?;
+            }
+            let mut store = write.open_table(STORE)?;
+            store.insert(FORMAT_KEY, FORMAT)?;
+            store.insert(FLUSHED_KEY, changes.last_op)?;
+        }
+        write.commit()?;
+        // A reader may have opened one meanwhile.
+        self.snapshot.clear();
+        if had_holes {
+            *lock_unpoisoned(&self.holes) = holes;
+        }
+        self.flushed.store(changes.last_op, Ordering::Release);
+        Ok(())
+    }
+
+    /// The first damaged range of each log that has one.
+    pub fn first_holes(&self) -> Vec<(LogId, Range<i64>)> {
+        lock_unpoisoned(&self.holes).first_of_each_log().collect()
+    }
+
+    /// The file's size, in bytes; zero before the first flush.
+    pub fn file_bytes(&self) -> u64 {
+        std::fs::metadata(&self.path).map_or(0, |meta| meta.len())
+    }
+
+    /// Returns unused space to the disk, if no other thread uses the database.
+    ///
+    /// # Errors
+    /// The disk's error.
+    pub fn compact(&mut self) -> Result<bool> {
+        self.snapshot.clear();
+        let database = self.database.get_mut().unwrap_or_else(PoisonError::into_inner);
+        match database.as_mut().and_then(Arc::get_mut) {
+            Some(database) => Ok(database.compact()?),
+            None => Ok(false),
+        }
+    }
+}
+
+impl Drop for LogDatabase {
+    fn drop(&mut self) {
+        self.snapshot.clear();
+        close(self.database.get_mut().unwrap_or_else(PoisonError::into_inner).take());
+    }
+}
+
+/// Closes a database, if no reader uses it any more. Ignores a panic, which damage can cause.
+fn close(database: Option<Arc<Database>>) {
+    let _ = catch_damage(|| {
+        drop(database);
+        Ok(())
+    });
+}
+
+/// Calls `act`, and returns a panic as damage: redb can panic over invalid data in the file.
+fn catch_damage<T>(act: impl FnOnce() -> Result<T>) -> Result<T> {
+    caught(act).unwrap_or_else(|panic| Err(DatabaseError::Damaged(panic_message(panic.as_ref()))))
+}
+
+fn io_error(error: io::Error) -> DatabaseError {
+    redb::Error::Io(error).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    /// After a kill during its creation the database can still be opened.
+    #[test]
+    fn a_database_is_created_atomically() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("store.redb");
+        let is_over = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while !is_over.load(Ordering::Acquire) {
+                    let Ok(bytes) = std::fs::read(&path) else { continue };
+                    assert!(bytes.starts_with(b"redb"), "unfinished, {} bytes long", bytes.len());
+                }
+            });
+            for _ in 0..10 {
+                // What a killed process has left.
+                std::fs::write(path.with_extension(TEMP_EXTENSION), [0; 100]).expect("written");
+                let tables = LogDatabase::open(&path, 1024 * 1024).expect("there is none yet");
+                tables.open_or_create().expect("made");
+                drop(tables);
+                let again = LogDatabase::open(&path, 1024 * 1024).expect("opened");
+                assert_eq!(again.load().expect("empty").flushed, 0);
+                drop(again);
+                std::fs::remove_file(&path).expect("removed");
+            }
+            is_over.store(true, Ordering::Release);
+        });
+    }
+}

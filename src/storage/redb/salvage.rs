@@ -1,0 +1,414 @@
+//! Copies everything readable from a damaged database into a new one.
+//!
+//! A log is read in parts, each from one known start of a batch to the next. A part that cannot be read as a whole is
+//! read batch by batch, and the rest of it is a gap. Damage above the logs (the table of names, a root) loses
+//! everything below it.
+//!
+//! Invariants: the old file stays until the new one is complete. A batch with a correct checksum is lost only if its
+//! page is damaged. A kill during a repair hides no loss: the new file has the notes, or the old one is still there.
+
+use super::{
+    DatabaseContents, DatabaseError, INDEX, LOGS, LogDatabase, LogRow, META, REWRITTEN, Result, catch_damage, io_error,
+};
+use crate::checked_file::checksums_path;
+use crate::files;
+use crate::flush::{FlushChanges, LogChange};
+use crate::lock_unpoisoned;
+use crate::tail::{LogBounds, OpNumber, batch_bytes, collect_within, meta_prefix, visit_headers};
+use bytes::Bytes;
+use kafkarium_engine::data_loss::StoreLosses;
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::LogId;
+use redb::{ReadTransaction, ReadableDatabase, TableDefinition, TableError};
+use std::collections::BTreeMap;
+use std::ops::{ControlFlow, Range};
+use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
+
+/// So many bytes of batches are copied in one transaction.
+const CHUNK_BYTES: u64 = 8 * 1024 * 1024;
+/// The extension of a database without readable data.
+const DAMAGED_EXTENSION: &str = "redb.damaged";
+
+/// A usable database.
+#[derive(Debug)]
+pub struct OpenedDatabase {
+    pub tables: LogDatabase,
+    /// What is in it besides batches.
+    pub contents: DatabaseContents,
+    /// Lost values, and lost logs whose names are unknown.
+    pub lost: StoreLosses,
+}
+
+/// A part of a log as it is found.
+enum LogPart {
+    Intact(Vec<Batch>),
+    Hole(Range<i64>),
+}
+
+/// Opens a database. Repairs it first if the names of its logs are damaged.
+///
+/// # Errors
+/// If the file cannot be opened or written, is in use, or is of another format.
+pub fn open(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
+    let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load() {
+        Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreLosses::default() }),
+        Err(DatabaseError::Damaged(reason)) => tables.repair(&reason),
+        Err(error) => Err(error),
+    });
+    // Kept for manual recovery.
+    let unreadable = path.with_extension(DAMAGED_EXTENSION);
+    match opened {
+        // A kill has interrupted the start that found the damage, before its flush stored the note.
+        Ok(mut opened) if opened.contents.flushed == 0 && unreadable.exists() => {
+            opened.lost.everything.get_or_insert_with(|| "the database could not be opened".to_owned());
+            Ok(opened)
+        }
+        Err(DatabaseError::Damaged(reason)) => {
+            files::rename(path, &unreadable).map_err(io_error)?;
+            files::remove_file(&checksums_path(path)).map_err(io_error)?;
+            let tables = LogDatabase::open(path, cache_bytes)?;
+            let everything = Some(format!("the database could not be opened: {reason}"));
+            Ok(OpenedDatabase {
+                tables,
+                contents: DatabaseContents::default(),
+                lost: StoreLosses { everything, ..StoreLosses::default() },
+            })
+        }
+        opened => opened,
+    }
+}
+
+impl LogDatabase {
+    /// [`LogDatabase::read`] for a damaged log.
+    pub(super) fn read_in_parts(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        max_bytes: usize,
+        into: &mut Vec<Batch>,
+    ) -> Result<bool> {
+        let (before, mut is_complete) = (into.len(), true);
+        let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
+            let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
+            is_complete = collect_within(wanted, max_bytes, into);
+            is_complete
+        })?;
+        match hole {
+            Some(hole) if into.len() == before => Err(DatabaseError::Hole(hole)),
+            hole => Ok(is_complete && hole.is_none()),
+        }
+    }
+
+    /// [`LogDatabase::scan`] for a damaged log.
+    pub(super) fn scan_in_parts(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>> {
+        let mut outcome = ControlFlow::Continue(());
+        let hole = self.visit_until_hole(log, within.clone(), &mut |batches| {
+            let wanted = batches.iter().filter(|batch| batch.header.last_offset() >= within.start);
+            outcome = visit_headers(wanted, visit);
+            outcome.is_continue()
+        })?;
+        hole.map_or(Ok(outcome), |hole| Err(DatabaseError::Hole(hole)))
+    }
+
+    /// Visits a log's batches until `visit` returns false, or up to the first hole, which is noted.
+    fn visit_until_hole(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(&[Batch]) -> bool,
+    ) -> Result<Option<Range<i64>>> {
+        let mut found: Option<Range<i64>> = None;
+        self.visit_parts(log, within, &mut |part| {
+            Ok(match (part, &mut found) {
+                (LogPart::Intact(batches), None) => visit(&batches),
+                (LogPart::Intact(_), Some(_)) => false,
+                (LogPart::Hole(hole), None) => {
+                    found = Some(hole);
+                    true
+                }
+                (LogPart::Hole(hole), Some(found)) => {
+                    found.end = hole.end;
+                    true
+                }
+            })
+        })?;
+        if let Some(hole) = &found {
+            lock_unpoisoned(&self.holes).add(log, hole.clone());
+        }
+        Ok(found)
+    }
+
+    /// Visits a log part by part, in order, until `visit` returns false.
+    fn visit_parts(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(LogPart) -> Result<bool>,
+    ) -> Result<()> {
+        let mut at = within.start;
+        while at < within.end {
+            let next = self.next_batch_start(log, at, within.end)?;
+            let mut batches = Vec::new();
+            let hole = match catch_damage(|| self.read_intact(log, at..next, usize::MAX, &mut batches)) {
+                Ok(_) => next..next,
+                Err(DatabaseError::Damaged(_)) => {
+                    let from = self.read_one_by_one(log, at..next, &mut batches)?;
+                    from..self.damaged_batch_end(log, from..next)
+                }
+                Err(error) => return Err(error),
+            };
+            at = hole.end;
+            if !batches.is_empty() && !visit(LogPart::Intact(batches))? {
+                return Ok(());
+            }
+            if !hole.is_empty() && !visit(LogPart::Hole(hole))? {
+                return Ok(());
+            }
+        }
+        Ok(())
+    }
+
+    /// Where a damaged batch ends: by its header, if that can be read, or else with the range.
+    fn damaged_batch_end(&self, log: LogId, within: Range<i64>) -> i64 {
+        let mut end = within.end;
+        let scanned = catch_damage(|| {
+            self.scan_intact(log, within.clone(), &mut |header| {
+                end = header.next_offset();
+                ControlFlow::Break(())
+            })
+        });
+        if scanned.is_ok() && within.contains(&end) { end.max(within.start + 1) } else { within.end }
+    }
+
+    /// Reads batch by batch until one cannot be read. Returns where that one would begin.
+    fn read_one_by_one(&self, log: LogId, within: Range<i64>, batches: &mut Vec<Batch>) -> Result<i64> {
+        batches.clear();
+        let mut at = within.start;
+        loop {
+            let mut one = Vec::new();
+            match catch_damage(|| self.read_intact(log, at..within.end, 1, &mut one)) {
+                Ok(_) if one.is_empty() => return Ok(within.end),
+                Ok(_) => at = one[0].header.next_offset(),
+                Err(DatabaseError::Damaged(_)) => return Ok(at),
+                Err(error) => return Err(error),
+            }
+            batches.append(&mut one);
+        }
+    }
+
+    /// The next offset at which a batch is known to begin, or `end`.
+    fn next_batch_start(&self, log: LogId, after: i64, end: i64) -> Result<i64> {
+        let Some(database) = self.current() else { return Ok(end) };
+        let read = database.begin_read()?;
+        let of_stream = first_key(&read, INDEX, log, after + 1..end)?;
+        let of_runs = first_key(&read, REWRITTEN, log, after + 1..end)?;
+        Ok(of_stream.into_iter().chain(of_runs).min().unwrap_or(end))
+    }
+
+    /// Copies what can be read of a database with damaged names to a new one.
+    fn repair(self, reason: &str) -> Result<OpenedDatabase> {
+        let (mut contents, mut lost) = self.salvage_contents(reason)?;
+        if contents.rows.is_empty() && contents.meta.is_empty() {
+            return Err(DatabaseError::Damaged(reason.to_owned()));
+        }
+        let flushed = contents.flushed;
+        self.flushed.store(flushed, Ordering::Release);
+        self.rebuild(&mut contents.rows, reason, lost.everything.clone())?;
+        let repaired = self.load()?;
+        if repaired.meta.len() < contents.meta.len() {
+            lost.values.get_or_insert_with(|| reason.to_owned());
+        }
+        Ok(OpenedDatabase { tables: self, contents: repaired, lost })
+    }
+
+    /// Everything but the batches, as far as it can be read, and what is missing.
+    fn salvage_contents(&self, reason: &str) -> Result<(DatabaseContents, StoreLosses)> {
+        let (mut contents, mut lost) = (DatabaseContents::default(), StoreLosses::default());
+        let Some(database) = self.current() else { return Ok((contents, lost)) };
+        let read = catch_damage(|| Ok(database.begin_read()?))?;
+        let flushed =
+            catch_damage(|| Ok(read.open_table(super::STORE)?.get(super::FLUSHED_KEY)?.map(|number| number.value())));
+        match flushed {
+            Ok(flushed) => contents.flushed = flushed.unwrap_or(0),
+            Err(_) => lost.everything = Some(reason.to_owned()),
+        }
+        if !salvage_rows(&read, &mut contents.rows) {
+            lost.everything = Some(reason.to_owned());
+        }
+        let logs: Vec<LogId> = contents.rows.keys().copied().collect();
+        if !salvage_values(&read, &logs, &mut contents.meta) {
+            lost.values = Some(reason.to_owned());
+        }
+        Ok((contents, lost))
+    }
+
+    /// Replaces this database with a new one that has everything readable of the logs in `rows`, and updates `rows`.
+    /// `logs_lost` is the reason why logs may be missing in `rows`.
+    pub(super) fn rebuild(
+        &self,
+        rows: &mut BTreeMap<LogId, LogRow>,
+        reason: &str,
+        logs_lost: Option<String>,
+    ) -> Result<()> {
+        let temp_path = self.path.with_extension(super::TEMP_EXTENSION);
+        files::remove_file(&temp_path).map_err(io_error)?;
+        let new = LogDatabase::new(&temp_path, self.cache_bytes);
+        let database = Arc::new(new.open_at(&temp_path)?);
+        *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
+        let (contents, mut lost) = self.salvage_contents(reason)?;
+        lost.everything = logs_lost;
+        let last_op = self.flushed.load(Ordering::Acquire);
+        let mut new_rows = BTreeMap::new();
+        let mut meta: BTreeMap<String, Option<Bytes>> =
+            contents.meta.into_iter().map(|(key, value)| (key, Some(value))).collect();
+        for op in lost.to_ops() {
+            if let kafkarium_engine::io::StorageOp::PutMeta { key, value } = op {
+                meta.insert(key, Some(value));
+            }
+        }
+        new.commit_all(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
+        for (log, row) in rows.iter() {
+            self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
+        }
+        let holes = lock_unpoisoned(&new.holes).clone();
+        let database = new.current();
+        self.install(&temp_path)?;
+        let old = std::mem::replace(&mut *self.database.write().unwrap_or_else(PoisonError::into_inner), database);
+        self.snapshot.clear();
+        super::close(old);
+        *lock_unpoisoned(&self.holes) = holes;
+        *rows = new_rows;
+        Ok(())
+    }
+
+    fn copy_log(
+        &self,
+        log: LogId,
+        row: &LogRow,
+        new: &LogDatabase,
+        new_rows: &mut BTreeMap<LogId, LogRow>,
+        last_op: OpNumber,
+    ) -> Result<()> {
+        let extent = LogBounds { start: row.extent.start, end: row.extent.start };
+        let mut waiting = LogChange::new(Some((row.partition, row.topic.clone())), extent);
+        let mut bytes = 0;
+        let mut write = |change: LogChange| {
+            let changes = FlushChanges { logs: BTreeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
+            new.commit_all(&changes, new_rows)
+        };
+        self.visit_parts(log, row.extent.start..row.extent.end, &mut |part| {
+            match part {
+                LogPart::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
+                LogPart::Intact(batches) => {
+                    bytes += batches.iter().map(batch_bytes).sum::<u64>();
+                    waiting.extent.end = batches.last().map_or(waiting.extent.end, |last| last.header.next_offset());
+                    waiting.appends.extend(batches);
+                }
+            }
+            if bytes >= CHUNK_BYTES {
+                bytes = 0;
+                let next = LogChange::new(None, waiting.extent);
+                write(std::mem::replace(&mut waiting, next))?;
+            }
+            Ok(true)
+        })?;
+        waiting.extent.end = row.extent.end;
+        write(waiting)
+    }
+}
+
+/// The first offset of a log in a table of offsets; skips what cannot be read.
+fn first_key<V: redb::Value + 'static>(
+    read: &ReadTransaction,
+    table: TableDefinition<(u64, i64), V>,
+    log: LogId,
+    within: Range<i64>,
+) -> Result<Option<i64>> {
+    let mut step = 1;
+    let mut from = within.start;
+    while from < within.end {
+        let found = catch_damage(|| match read.open_table(table) {
+            Ok(table) => {
+                let first = table.range((log.0, from)..(log.0, within.end))?.next().transpose()?;
+                Ok(first.map(|(key, _)| key.value().1))
+            }
+            Err(TableError::TableDoesNotExist(_)) => Ok(None),
+            Err(error) => Err(error.into()),
+        });
+        match found {
+            Ok(found) => return Ok(found),
+            Err(DatabaseError::Damaged(_)) => (from, step) = (from.saturating_add(step), step.saturating_mul(2)),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(None)
+}
+
+/// Copies the rows of all readable logs. Returns whether none is missing.
+fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, LogRow>) -> bool {
+    let at = |from: u64| {
+        catch_damage(|| {
+            let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
+            Ok(found.map(|(id, row)| (id.value(), LogRow::decode(row.value()))))
+        })
+    };
+    let (mut is_all, mut from) = (true, 0);
+    loop {
+        match at(from) {
+            Ok(None) => return is_all,
+            Ok(Some((id, row))) => {
+                is_all &= row.is_some();
+                into.extend(row.map(|row| (LogId(id), row)));
+                from = id + 1;
+            }
+            Err(_) => {
+                is_all = false;
+                // The start of the next page is unknown: search in growing steps, and then between the last two.
+                let (mut bad, mut step) = (from, 1_u64);
+                let mut good = loop {
+                    let Some(next) = bad.checked_add(step) else { return false };
+                    if at(next).is_ok() {
+                        break next;
+                    }
+                    (bad, step) = (next, step.saturating_mul(2));
+                };
+                while good - bad > 1 {
+                    let middle = bad.midpoint(good);
+                    if at(middle).is_ok() { good = middle } else { bad = middle }
+                }
+                from = good;
+            }
+        }
+    }
+}
+
+/// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
+fn salvage_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
+    let mut take = |from: &str, to: &str| {
+        catch_damage(|| {
+            for entry in read.open_table(META)?.range(from..to)? {
+                let (key, value) = entry?;
+                into.insert(key.value().to_owned(), Bytes::copy_from_slice(value.value()));
+            }
+            Ok(())
+        })
+        .is_ok()
+    };
+    if take("", "\u{10FFFF}") {
+        return true;
+    }
+    for letter in 'a'..='z' {
+        take(&letter.to_string(), &char::from(letter as u8 + 1).to_string());
+    }
+    for prefix in logs.iter().map(|log| meta_prefix(*log)) {
+        take(&prefix, &format!("{prefix}\u{10FFFF}"));
+    }
+    false
+}

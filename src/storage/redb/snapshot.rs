@@ -1,0 +1,110 @@
+//! The tables of batches as the last flush left them, opened once for all readers until the next flush, because opening
+//! them takes longer than finding a batch.
+//!
+//! Invariants: a read after a flush sees its data. No snapshot exists while a flush writes, because its pages could not
+//! be reused.
+
+use super::rewriting::{self, RunCursor, RunTable};
+use super::stream::{read_stream, scan_stream};
+use super::{DATA, INDEX, LOGS, LogRow, Result};
+use crate::lock_unpoisoned;
+use crate::tail::{collect_within, visit_headers};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::LogId;
+use redb::{Database, ReadOnlyTable, ReadableDatabase};
+use std::ops::{ControlFlow, Range};
+use std::sync::{Arc, Mutex};
+
+/// The batch tables, opened for reading as the last flush left them.
+pub(super) struct ReadSnapshot {
+    pub(super) data: ReadOnlyTable<(u64, u64), &'static [u8]>,
+    pub(super) index: ReadOnlyTable<(u64, i64), u64>,
+    logs: ReadOnlyTable<u64, &'static [u8]>,
+    rewritten: Option<RunTable>,
+}
+
+impl ReadSnapshot {
+    fn open(database: &Database) -> Result<ReadSnapshot> {
+        let read = database.begin_read()?;
+        Ok(ReadSnapshot {
+            data: read.open_table(DATA)?,
+            index: read.open_table(INDEX)?,
+            logs: read.open_table(LOGS)?,
+            rewritten: rewriting::open_run_table(&read)?,
+        })
+    }
+
+    /// Where a log's stream ends.
+    pub(super) fn end_position(&self, log: LogId) -> Result<u64> {
+        let row = self.logs.get(log.0)?.and_then(|row| LogRow::decode(row.value()));
+        Ok(row.map_or(0, |row| row.end_position))
+    }
+
+    /// [`Tables::read`](super::Tables::read) where nothing is damaged.
+    pub(super) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
+        let mut from = within.start;
+        if let Some(rewritten) = &self.rewritten {
+            let mut runs = RunCursor::starting_at(rewritten, log, within.clone())?;
+            while let Some(run) = runs.next_run()? {
+                let complete = read_stream(self, log, from..run.first, max_bytes, into)?
+                    && collect_within(run.batches.iter(), max_bytes, into);
+                if !complete {
+                    return Ok(false);
+                }
+                from = run.next;
+            }
+        }
+        read_stream(self, log, from..within.end, max_bytes, into)
+    }
+
+    /// [`Tables::scan`](super::Tables::scan) where nothing is damaged.
+    pub(super) fn scan(
+        &self,
+        log: LogId,
+        within: Range<i64>,
+        visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>> {
+        let mut from = within.start;
+        if let Some(rewritten) = &self.rewritten {
+            let mut runs = RunCursor::starting_at(rewritten, log, within.clone())?;
+            while let Some(run) = runs.next_run()? {
+                if scan_stream(self, log, from..run.first, visit)?.is_break()
+                    || visit_headers(run.batches.iter(), visit).is_break()
+                {
+                    return Ok(ControlFlow::Break(()));
+                }
+                from = run.next;
+            }
+        }
+        scan_stream(self, log, from..within.end, visit)
+    }
+}
+
+/// The last snapshot that a reader has opened.
+#[derive(Default)]
+pub(super) struct SnapshotCache(Mutex<Option<Arc<ReadSnapshot>>>);
+
+impl std::fmt::Debug for SnapshotCache {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Last").finish_non_exhaustive()
+    }
+}
+
+impl SnapshotCache {
+    /// The tables as they are now.
+    pub(super) fn get_or_open(&self, database: &Database) -> Result<Arc<ReadSnapshot>> {
+        // Under the lock: a snapshot from before a flush would else be kept after `forget`.
+        let mut last = lock_unpoisoned(&self.0);
+        match &*last {
+            Some(snapshot) => Ok(Arc::clone(snapshot)),
+            None => Ok(Arc::clone(last.insert(Arc::new(ReadSnapshot::open(database)?)))),
+        }
+    }
+
+    /// Drops the snapshot.
+    pub(super) fn clear(&self) {
+        // Closed without the lock.
+        let last = lock_unpoisoned(&self.0).take();
+        drop(last);
+    }
+}

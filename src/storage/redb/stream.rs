@@ -1,0 +1,223 @@
+//! Reads a log's stream of bytes: from the index to a value, from there batch by batch.
+
+use super::snapshot::ReadSnapshot;
+use super::{DatabaseError, Result, VALUE_SIZE};
+use bytes::{BufMut, Bytes, BytesMut};
+use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
+use kafkarium_protocol::ids::LogId;
+use redb::ReadableTable;
+use std::ops::{ControlFlow, Range};
+
+/// A read allocates at most so much ahead; more only as it is filled.
+const LARGEST_READ: usize = 8 * 1024 * 1024;
+
+/// [`ReadSnapshot::scan`] for the stream alone.
+pub(super) fn scan_stream(
+    tables: &ReadSnapshot,
+    log: LogId,
+    within: Range<i64>,
+    visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+) -> Result<ControlFlow<()>> {
+    if within.is_empty() {
+        return Ok(ControlFlow::Continue(()));
+    }
+    let Some(position) = locate(&tables.index, log, within.start)? else {
+        return Ok(ControlFlow::Continue(()));
+    };
+    let end = tables.end_position(log)?;
+    let mut broke = ControlFlow::Continue(());
+    walk_headers(&tables.data, log, position, end, |header, _| {
+        if header.last_offset() < within.start {
+            return ControlFlow::Continue(());
+        }
+        if header.last_offset() >= within.end {
+            return ControlFlow::Break(());
+        }
+        broke = visit(header);
+        broke
+    })?;
+    Ok(broke)
+}
+
+/// [`ReadSnapshot::read`] for the stream alone.
+pub(super) fn read_stream(
+    tables: &ReadSnapshot,
+    log: LogId,
+    within: Range<i64>,
+    max_bytes: usize,
+    into: &mut Vec<Batch>,
+) -> Result<bool> {
+    if within.is_empty() {
+        return Ok(true);
+    }
+    let Some(position) = locate(&tables.index, log, within.start)? else { return Ok(true) };
+    let key = floor_key(&tables.data, log, position)?.ok_or_else(|| missing_byte_error(log, position))?;
+
+    let available = usize::try_from(tables.end_position(log)? - position).unwrap_or(usize::MAX);
+    let mut buffer = BytesMut::with_capacity(available.min(max_bytes.min(LARGEST_READ) + 2 * VALUE_SIZE));
+    let mut skip = usize::try_from(position - key).expect("an offset within a value");
+    let taken = into.iter().map(Batch::size).sum();
+    let is_first = into.is_empty();
+    let mut collector = BatchCollector {
+        from: within.start,
+        cold_end: within.end,
+        max_bytes,
+        is_first,
+        is_full: false,
+        at: 0,
+        taken,
+        bounds: Vec::new(),
+    };
+    for entry in tables.data.range((log.0, key)..=(log.0, u64::MAX))? {
+        let (_, value) = entry?;
+        let value = value.value();
+        buffer.put_slice(value.get(skip..).ok_or_else(|| missing_byte_error(log, position))?);
+        skip = 0;
+        if collector.collect(&buffer)?.is_break() {
+            break;
+        }
+    }
+    let bytes = buffer.freeze();
+    for at in collector.bounds {
+        into.push(parse_checked_batch(log, &bytes, at)?);
+    }
+    Ok(!collector.is_full)
+}
+
+/// The batch at a place, with its CRC checked.
+pub(super) fn parse_checked_batch(log: LogId, bytes: &Bytes, at: usize) -> Result<Batch> {
+    let batch = Batch::parse(bytes, at).map_err(|error| batch_error(log, &error))?;
+    if batch.crc_is_valid() { Ok(batch) } else { Err(crc_error(log, batch.header.base_offset)) }
+}
+
+/// Finds the batches wanted in a growing buffer.
+struct BatchCollector {
+    from: i64,
+    cold_end: i64,
+    max_bytes: usize,
+    /// The next batch is taken whatever its size.
+    is_first: bool,
+    /// Another batch did not fit.
+    is_full: bool,
+    /// Where the next batch begins; may lie beyond the buffer.
+    at: usize,
+    taken: usize,
+    bounds: Vec<usize>,
+}
+
+impl BatchCollector {
+    fn collect(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
+        while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
+            let header = parse_checked_header(header)?;
+            let size = header.size();
+            if header.last_offset() >= self.cold_end {
+                return Ok(ControlFlow::Break(()));
+            }
+            if header.last_offset() >= self.from {
+                if self.taken + size > self.max_bytes && !self.is_first {
+                    self.is_full = true;
+                    return Ok(ControlFlow::Break(()));
+                }
+                if self.at + size > buffer.len() {
+                    return Ok(ControlFlow::Continue(()));
+                }
+                self.bounds.push(self.at);
+                self.is_first = false;
+                self.taken += size;
+            }
+            self.at += size;
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+}
+
+/// The position of the batch where a search for `offset` has to start.
+pub(super) fn locate(index: &impl ReadableTable<(u64, i64), u64>, log: LogId, offset: i64) -> Result<Option<u64>> {
+    if let Some(entry) = index.range((log.0, i64::MIN)..=(log.0, offset))?.next_back() {
+        return Ok(Some(entry?.1.value()));
+    }
+    let first = index.range((log.0, offset)..=(log.0, i64::MAX))?.next();
+    Ok(first.transpose()?.map(|(_, position)| position.value()))
+}
+
+/// The value that holds a position, with its own position.
+pub(super) fn floor_value(
+    data: &impl ReadableTable<(u64, u64), &'static [u8]>,
+    log: LogId,
+    position: u64,
+) -> Result<Option<(u64, Bytes)>> {
+    let found = data.range((log.0, 0)..=(log.0, position))?.next_back().transpose()?;
+    Ok(found.map(|(key, value)| (key.value().1, Bytes::copy_from_slice(value.value()))))
+}
+
+/// The position of the value that holds a position.
+pub(super) fn floor_key(
+    data: &impl ReadableTable<(u64, u64), &'static [u8]>,
+    log: LogId,
+    position: u64,
+) -> Result<Option<u64>> {
+    let found = data.range((log.0, 0)..=(log.0, position))?.next_back().transpose()?;
+    Ok(found.map(|(key, _)| key.value().1))
+}
+
+/// Visits the headers of a log from a position on, jumping over the bodies.
+pub(super) fn walk_headers(
+    data: &impl ReadableTable<(u64, u64), &'static [u8]>,
+    log: LogId,
+    mut position: u64,
+    end_position: u64,
+    mut visit: impl FnMut(&BatchHeader, u64) -> ControlFlow<()>,
+) -> Result<()> {
+    let mut value = (0, Bytes::new());
+    while position < end_position {
+        let mut header = [0; HEADER_SIZE];
+        let mut filled = 0;
+        while filled < HEADER_SIZE {
+            let at = position + filled as u64;
+            if !(value.0..value.0 + value.1.len() as u64).contains(&at) {
+                value = floor_value(data, log, at)?.ok_or_else(|| missing_byte_error(log, at))?;
+                if filled == 0 && at >= value.0 + value.1.len() as u64 {
+                    // There may be a gap where a batch should begin: the stream continues after it.
+                    let next = data.range((log.0, at)..(log.0, end_position))?.next().transpose()?;
+                    let Some((key, bytes)) = next else { return Ok(()) };
+                    position = key.value().1;
+                    value = (position, Bytes::copy_from_slice(bytes.value()));
+                }
+            }
+            let at = position + filled as u64;
+            let from = usize::try_from(at - value.0).expect("an offset within a value");
+            let piece =
+                value.1.get(from..).filter(|piece| !piece.is_empty()).ok_or_else(|| missing_byte_error(log, at))?;
+            let n = piece.len().min(HEADER_SIZE - filled);
+            header[filled..filled + n].copy_from_slice(&piece[..n]);
+            filled += n;
+        }
+        let header = parse_checked_header(&header)?;
+        if visit(&header, position).is_break() {
+            return Ok(());
+        }
+        position += header.size() as u64;
+    }
+    Ok(())
+}
+
+pub(super) fn parse_checked_header(header: &[u8; HEADER_SIZE]) -> Result<BatchHeader> {
+    let header = BatchHeader::parse(header);
+    if header.magic == 2 && header.size() >= HEADER_SIZE && header.last_offset_delta >= 0 && header.base_offset >= 0 {
+        Ok(header)
+    } else {
+        Err(DatabaseError::Damaged("no record batch where one should begin".to_owned()))
+    }
+}
+
+fn crc_error(log: LogId, base_offset: i64) -> DatabaseError {
+    DatabaseError::Damaged(format!("the batch at offset {base_offset} of log {} does not fit its CRC", log.0))
+}
+
+pub(super) fn missing_byte_error(log: LogId, position: u64) -> DatabaseError {
+    DatabaseError::Damaged(format!("byte {position} of log {} is missing", log.0))
+}
+
+fn batch_error(log: LogId, error: &kafkarium_protocol::batch::BatchError) -> DatabaseError {
+    DatabaseError::Damaged(format!("log {}: {error}", log.0))
+}

@@ -1,0 +1,169 @@
+//! Writes the changes of a flush to one log in the database.
+
+use super::stream::{floor_key, floor_value, locate, missing_byte_error, walk_headers};
+use super::{DatabaseError, LogRow, Result, VALUE_SIZE};
+use crate::flush::LogChange;
+use crate::tail::LogBounds;
+use kafkarium_protocol::batch::{Batch, HEADER_SIZE};
+use kafkarium_protocol::ids::LogId;
+use redb::{ReadableTable, Table};
+use std::ops::ControlFlow;
+
+/// The tables of a flush.
+pub(super) struct FlushWriter<'t> {
+    pub(super) data: Table<'t, (u64, u64), &'static [u8]>,
+    pub(super) index: Table<'t, (u64, i64), u64>,
+    pub(super) rewritten: Table<'t, (u64, i64), &'static [u8]>,
+    pub(super) logs: Table<'t, u64, &'static [u8]>,
+}
+
+impl FlushWriter<'_> {
+    pub(super) fn apply(&mut self, log: LogId, change: &LogChange, row: Option<LogRow>) -> Result<LogRow> {
+        let mut row = match (row, &change.created) {
+            (Some(row), _) => row,
+            (None, Some((partition, topic))) => LogRow {
+                partition: *partition,
+                topic: topic.clone(),
+                extent: LogBounds { start: 0, end: 0 },
+                end_position: 0,
+            },
+            (None, None) => return Err(DatabaseError::Damaged(format!("log {} was never made", log.0))),
+        };
+        if change.cleared {
+            self.clear(log)?;
+        } else if let Some(end_offset) = change.truncate_to {
+            self.truncate(log, end_offset, &mut row)?;
+        }
+        for rewrite in &change.rewrites {
+            self.rewrite(log, rewrite, row.end_position)?;
+        }
+        self.append(log, &change.appends, &mut row)?;
+        if change.trimmed {
+            self.trim(log, change.extent)?;
+        }
+        row.extent = change.extent;
+        Ok(row)
+    }
+
+    pub(super) fn clear(&mut self, log: LogId) -> Result<()> {
+        self.data.retain_in((log.0, 0)..=(log.0, u64::MAX), |_, _| false)?;
+        self.index.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
+        self.rewritten.retain_in((log.0, i64::MIN)..=(log.0, i64::MAX), |_, _| false)?;
+        Ok(())
+    }
+
+    /// Removes the batches that hold an offset at or above `end_offset`.
+    fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut LogRow) -> Result<()> {
+        self.cut_rewritten(log, end_offset)?;
+        let Some(from) = locate(&self.index, log, end_offset)? else { return Ok(()) };
+        let mut at = None;
+        walk_headers(&self.data, log, from, row.end_position, |header, position| {
+            if header.last_offset() < end_offset {
+                return ControlFlow::Continue(());
+            }
+            at = Some((header.base_offset, position));
+            ControlFlow::Break(())
+        })?;
+        let Some((base_offset, position)) = at else { return Ok(()) };
+        let retained = match floor_value(&self.data, log, position)? {
+            Some((key, value)) if key < position => {
+                let retained = usize::try_from(position - key).expect("an offset within a value");
+                Some((key, value.get(..retained).ok_or_else(|| missing_byte_error(log, position))?.to_vec()))
+            }
+            _ => None,
+        };
+        self.data.retain_in((log.0, position)..=(log.0, u64::MAX), |_, _| false)?;
+        if let Some((key, retained)) = retained {
+            self.data.insert((log.0, key), retained.as_slice())?;
+        }
+        self.index.retain_in((log.0, base_offset)..=(log.0, i64::MAX), |_, _| false)?;
+        row.end_position = position;
+        Ok(())
+    }
+
+    /// Writes batches as values that are full but for the last.
+    fn append(&mut self, log: LogId, batches: &[Batch], row: &mut LogRow) -> Result<()> {
+        let mut left: usize = batches.iter().map(Batch::size).sum();
+        let mut position = row.end_position;
+        let mut indexed_before = position;
+        for batch in batches {
+            assert_eq!(HEADER_SIZE + batch.body().len(), batch.size(), "a batch that was read without its body");
+            // The first batch that begins in each value, and the very first.
+            if position >= indexed_before {
+                self.index.insert((log.0, batch.header.base_offset), position)?;
+                let value = (position - row.end_position) / VALUE_SIZE as u64;
+                indexed_before = row.end_position + (value + 1) * VALUE_SIZE as u64;
+            }
+            position += batch.size() as u64;
+        }
+        let mut pieces = BatchBytes { batches, batch: 0, at: 0 };
+        let mut gathered = Vec::with_capacity(left.min(VALUE_SIZE));
+        while left > 0 {
+            let size = left.min(VALUE_SIZE);
+            self.data.insert((log.0, row.end_position), pieces.next_bytes(size, &mut gathered))?;
+            row.end_position += size as u64;
+            left -= size;
+        }
+        Ok(())
+    }
+
+    /// Removes the values wholly before the first batch that is still needed.
+    fn trim(&mut self, log: LogId, extent: LogBounds) -> Result<()> {
+        if extent.start == extent.end {
+            return self.clear(log);
+        }
+        self.trim_rewritten(log, extent.start)?;
+        let floor_entry = self.index.range((log.0, i64::MIN)..=(log.0, extent.start))?.next_back().transpose()?;
+        let Some((offset, position)) = floor_entry.map(|(key, position)| (key.value().1, position.value())) else {
+            return Ok(());
+        };
+        if let Some(key) = floor_key(&self.data, log, position)? {
+            self.data.retain_in((log.0, 0)..(log.0, key), |_, _| false)?;
+        }
+        self.index.retain_in((log.0, i64::MIN)..(log.0, offset), |_, _| false)?;
+        Ok(())
+    }
+}
+
+/// The bytes of batches, head and body in turn.
+struct BatchBytes<'a> {
+    batches: &'a [Batch],
+    batch: usize,
+    at: usize,
+}
+
+impl<'a> BatchBytes<'a> {
+    /// The next `size` bytes: as they lie in a batch, if it has them all in one piece, or gathered.
+    fn next_bytes<'g>(&mut self, size: usize, gathered: &'g mut Vec<u8>) -> &'g [u8]
+    where
+        'a: 'g,
+    {
+        let first = self.next_slice(size);
+        if first.len() == size {
+            return first;
+        }
+        gathered.clear();
+        gathered.extend_from_slice(first);
+        while gathered.len() < size {
+            let piece = self.next_slice(size - gathered.len());
+            gathered.extend_from_slice(piece);
+        }
+        gathered
+    }
+
+    /// The next bytes that lie together, at most `size`.
+    fn next_slice(&mut self, size: usize) -> &'a [u8] {
+        let batch = &self.batches[self.batch];
+        let rest = match self.at.checked_sub(HEADER_SIZE) {
+            None => &batch.header_bytes()[self.at..],
+            Some(at) => &batch.body()[at..],
+        };
+        let piece = &rest[..rest.len().min(size)];
+        self.at += piece.len();
+        if self.at == batch.size() {
+            self.batch += 1;
+            self.at = 0;
+        }
+        piece
+    }
+}

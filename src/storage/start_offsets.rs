@@ -1,0 +1,130 @@
+//! The start offsets of logs, and deleted logs, so that deleted records in the journal are neither read back nor
+//! written to the database.
+//!
+//! Invariants: a new start counts only after its write is on the disk, so after a crash or a power loss no record is
+//! missing without a reason. It counts until the log is truncated below it or starts again. The start of a deleted log
+//! is beyond every offset.
+
+use crate::flush::FlushChanges;
+use crate::lock_unpoisoned;
+use crate::tail::{CachedLog, OpNumber, batch_bytes};
+use kafkarium_engine::io::StorageOp;
+use kafkarium_protocol::batch::BatchHeader;
+use kafkarium_protocol::ids::LogId;
+use std::collections::HashMap;
+use std::sync::Mutex;
+
+/// Log start offsets that the database does not have yet. The broker's thread notes them for the store's threads.
+#[derive(Debug, Default)]
+pub struct StartOffsets(Mutex<StartOffsetsState>);
+
+#[derive(Debug, Default)]
+struct StartOffsetsState {
+    /// Starts that do not count yet, in the order of their writes.
+    unsynced: Vec<(OpNumber, LogId, i64)>,
+    synced_starts: SyncedStarts,
+    /// Grows whenever more starts count.
+    version: u64,
+}
+
+/// The starts that count, each with the write that moved it.
+#[derive(Debug, Default, Clone)]
+pub struct SyncedStarts(HashMap<LogId, (OpNumber, i64)>);
+
+impl StartOffsets {
+    /// Notes a write; `found` is its log after it.
+    pub fn record(&self, op: &StorageOp, number: OpNumber, found: Option<&CachedLog>) {
+        match op {
+            StorageOp::Trim { log, .. } => {
+                lock_unpoisoned(&self.0).unsynced.extend(found.map(|found| (number, *log, found.extent.start)));
+            }
+            StorageOp::DeleteLog { log } => lock_unpoisoned(&self.0).unsynced.push((number, *log, i64::MAX)),
+            StorageOp::Truncate { log, .. } | StorageOp::Reset { log, .. } | StorageOp::CreateLog { log, .. } => {
+                let mut state = lock_unpoisoned(&self.0);
+                state.unsynced.retain(|(_, moved, _)| moved != log);
+                state.synced_starts.0.remove(log);
+            }
+            _ => {}
+        }
+    }
+
+    /// Counts the starts whose writes are synced. Returns the first write of another one.
+    pub fn mark_synced(&self, synced: OpNumber) -> Option<OpNumber> {
+        let StartOffsetsState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
+        let count = unsynced.partition_point(|(number, ..)| *number <= synced);
+        if count > 0 {
+            synced_starts.0.extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));
+            *version += 1;
+        }
+        unsynced.first().map(|(number, ..)| *number)
+    }
+
+    /// The starts for a flush that ends with a write. Those up to that write are forgotten: the database gets them.
+    pub fn take_for_flush(&self, last_op: OpNumber) -> SyncedStarts {
+        let synced_starts = &mut lock_unpoisoned(&self.0).synced_starts;
+        let taken = synced_starts.clone();
+        synced_starts.0.retain(|_, (moved, _)| *moved > last_op);
+        taken
+    }
+
+    /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its batches there are.
+    pub fn deleted_bytes(&self, appended: &mut SegmentSummary) -> u64 {
+        let state = lock_unpoisoned(&self.0);
+        if appended.version != state.version {
+            let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start(*log) >= *end);
+            (appended.deleted_bytes, appended.version) = (deleted.map(|(.., bytes)| bytes).sum(), state.version);
+        }
+        appended.deleted_bytes
+    }
+}
+
+impl SyncedStarts {
+    fn start(&self, log: LogId) -> i64 {
+        self.0.get(&log).map_or(i64::MIN, |(_, start)| *start)
+    }
+
+    /// Whether [`SyncedStarts::apply_to`] may leave a batch in a flush.
+    pub fn keeps(&self, log: LogId, header: &BatchHeader) -> bool {
+        header.last_offset() >= self.start(log)
+    }
+
+    /// Removes the batches before the starts from a flush.
+    pub fn apply_to(&self, changes: &mut FlushChanges) {
+        for (log, (_, start)) in &self.0 {
+            if let Some(change) = changes.logs.get_mut(log) {
+                change.trim(*start);
+            }
+        }
+    }
+}
+
+/// The batches that a segment has, by log.
+#[derive(Debug, Default)]
+pub struct SegmentSummary {
+    /// Each log with the highest end offset of its batches, and their bytes.
+    logs: Vec<(LogId, i64, u64)>,
+    /// The last result of [`StartOffsets::deleted_bytes`], and the version of the starts then.
+    deleted_bytes: u64,
+    version: u64,
+}
+
+impl SegmentSummary {
+    /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a segment is read whole.
+    pub fn from_ops(ops: &[StorageOp]) -> SegmentSummary {
+        let mut logs: HashMap<LogId, (i64, u64)> = HashMap::new();
+        for op in ops {
+            match op {
+                StorageOp::Append { log, batch } => {
+                    let (end, bytes) = logs.entry(*log).or_default();
+                    (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + batch_bytes(batch));
+                }
+                StorageOp::Rewrite { .. } => return SegmentSummary::default(),
+                _ => {}
+            }
+        }
+        SegmentSummary {
+            logs: logs.into_iter().map(|(log, (end, bytes))| (log, end, bytes)).collect(),
+            ..SegmentSummary::default()
+        }
+    }
+}

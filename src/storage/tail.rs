@@ -1,0 +1,541 @@
+//! The part of a broker's store in memory: each log's name, start and end, all small named values, and the newest
+//! batches of each log as shared bytes.
+//!
+//! A log has three parts: flushed batches are in the database, batches that left the memory before their flush are in
+//! the journal, and the rest is here.
+//!
+//! Invariants: a write can be read at once. The batches in memory are consecutive and reach the end of the log.
+//! Everything before [`CachedLog::cold_end`] is in the database (or nowhere, in memory mode), except compacted ranges
+//! that are not flushed yet, which hide it (`overlay.rs`). A batch leaves the memory only after it is in the journal,
+//! so a reader always finds its newest version.
+//!
+//! Not here: files, threads, and whether a write is safe.
+
+use crate::overlay::CompactionOverlay;
+use bytes::Bytes;
+use kafkarium_engine::io::{LogInfo, StorageOp};
+use kafkarium_protocol::batch::{Batch, BatchHeader};
+use kafkarium_protocol::ids::{LogId, PartitionId};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::{Bound, ControlFlow, Range};
+use std::sync::Arc;
+
+/// How many batches can be only in the journal, at 40 bytes of memory each. A load of very small batches is flushed earlier.
+const SPILLED_MAX: usize = 300_000;
+
+/// The number of a write in a broker's store, from 1: what journal, flush and memory agree on.
+pub type OpNumber = u64;
+
+/// The start and end offset of a log, and the rules by which operations move them. Memory and database use the same
+/// rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LogBounds {
+    /// The first offset.
+    pub start: i64,
+    /// The offset after the last record.
+    pub end: i64,
+}
+
+/// What a truncation removes from a log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Truncation {
+    /// The log already ends there or before.
+    Nothing,
+    /// Batches at and above the offset are removed.
+    To(i64),
+    /// All batches are removed: the log restarts at the offset.
+    All(i64),
+}
+
+impl LogBounds {
+    /// Appends a batch.
+    ///
+    /// # Panics
+    /// If the batch begins below the log's end: the engine has assigned wrong offsets.
+    pub fn append(&mut self, header: &BatchHeader) {
+        assert!(header.base_offset >= self.end, "batch at {} below the log end {}", header.base_offset, self.end);
+        self.end = header.next_offset();
+    }
+
+    /// Moves the end back.
+    pub fn truncate(&mut self, end_offset: i64) -> Truncation {
+        if end_offset >= self.end {
+            return Truncation::Nothing;
+        }
+        self.end = end_offset;
+        if end_offset <= self.start {
+            self.start = end_offset;
+            return Truncation::All(end_offset);
+        }
+        Truncation::To(end_offset)
+    }
+
+    /// Moves the start forward. Returns whether it moved.
+    pub fn trim(&mut self, start_offset: i64) -> bool {
+        let start = start_offset.min(self.end);
+        let moves = start > self.start;
+        self.start = self.start.max(start);
+        moves
+    }
+
+    /// Restarts at an offset.
+    pub fn reset(&mut self, offset: i64) {
+        *self = LogBounds { start: offset, end: offset };
+    }
+}
+
+/// A batch in memory and the number of the write that brought it.
+#[derive(Debug, Clone)]
+pub struct HotBatch {
+    pub batch: Batch,
+    /// Its write.
+    pub op: OpNumber,
+    /// The last compaction that changed it or removed what was before it; 0 if there was none.
+    pub rewritten: OpNumber,
+    /// Compaction has created it: the journal has no write of its own for it.
+    is_compacted: bool,
+}
+
+/// A batch that only the journal holds: written, gone from memory, and not flushed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SpilledBatch {
+    /// Its first offset.
+    pub base_offset: i64,
+    /// The offset after its last record.
+    pub next_offset: i64,
+    /// Its size in bytes.
+    pub size: u32,
+    /// Its write.
+    pub op: OpNumber,
+    /// Once this write is flushed, the batch can be read from the database.
+    until: OpNumber,
+}
+
+/// One log in memory.
+#[derive(Debug, Clone)]
+pub struct CachedLog {
+    /// The partition it belongs to.
+    pub partition: PartitionId,
+    /// The topic's name when it was made.
+    pub topic: Arc<str>,
+    /// Its first and last offsets.
+    pub extent: LogBounds,
+    /// The database holds the batches that end at or below this offset; whatever it has beyond is out of date.
+    pub cold_end: i64,
+    /// The batches that only the journal holds, in order.
+    spilled: VecDeque<SpilledBatch>,
+    /// Nothing below this offset is in memory.
+    pub hot_start: i64,
+    /// The batches in memory, in order.
+    pub hot: VecDeque<HotBatch>,
+    /// Compacted batches that are neither in memory nor flushed.
+    pub overlay: CompactionOverlay,
+}
+
+impl CachedLog {
+    /// A log of which nothing is in memory.
+    pub fn cold(partition: PartitionId, topic: &str, extent: LogBounds) -> CachedLog {
+        CachedLog {
+            partition,
+            topic: Arc::from(topic),
+            extent,
+            cold_end: extent.end,
+            spilled: VecDeque::new(),
+            hot_start: extent.end,
+            hot: VecDeque::new(),
+            overlay: CompactionOverlay::default(),
+        }
+    }
+
+    /// The index of the first hot batch that holds `from` or lies after it.
+    fn first_hot(&self, from: i64) -> usize {
+        self.hot.partition_point(|hot| hot.batch.header.last_offset() < from)
+    }
+
+    /// The hot batches from the one that holds `from` (or the first after it) on.
+    pub fn hot_from(&self, from: i64) -> impl Iterator<Item = &Batch> {
+        self.hot.range(self.first_hot(from)..).map(|hot| &hot.batch)
+    }
+
+    /// The hot batches that begin within an offset range.
+    pub fn hot_in(&self, range: &Range<i64>) -> impl Iterator<Item = &HotBatch> {
+        self.hot.range(self.hot_indexes(range))
+    }
+
+    fn hot_indexes(&self, range: &Range<i64>) -> Range<usize> {
+        let index_of = |offset| self.hot.partition_point(|hot| hot.batch.header.base_offset < offset);
+        index_of(range.start)..index_of(range.end)
+    }
+
+    /// Replaces the hot batches within a range.
+    fn replace_hot(&mut self, range: &Range<i64>, batches: Vec<HotBatch>) {
+        let indexes = self.hot_indexes(range);
+        let after = self.hot.split_off(indexes.end);
+        self.hot.truncate(indexes.start);
+        self.hot.extend(batches);
+        self.hot.extend(after);
+    }
+
+    /// Whether there may be a batch at or after `from` that is not in memory.
+    pub fn is_cold_at(&self, from: i64) -> bool {
+        from < self.hot_start && self.extent.start < self.hot_start
+    }
+
+    /// The batches that only the journal holds and that end within an offset range.
+    pub fn spilled_in(&self, range: &Range<i64>) -> impl Iterator<Item = &SpilledBatch> {
+        let from = self.spilled.partition_point(|spilled| spilled.next_offset <= range.start);
+        let to = self.spilled.partition_point(|spilled| spilled.next_offset <= range.end);
+        self.spilled.range(from.min(to)..to)
+    }
+
+    /// The end offset of what was written up to and with write number `op`.
+    pub fn end_at(&self, op: OpNumber) -> i64 {
+        let hot = self.hot.partition_point(|hot| hot.op <= op);
+        let spilled = self.spilled.partition_point(|spilled| spilled.op <= op);
+        if hot == self.hot.len() && spilled == self.spilled.len() {
+            return self.extent.end;
+        }
+        let end = match (hot, spilled) {
+            (0, 0) => self.cold_end,
+            (0, spilled) => self.spilled[spilled - 1].next_offset,
+            (hot, _) => self.hot[hot - 1].batch.header.next_offset(),
+        };
+        end.clamp(self.extent.start, self.extent.end)
+    }
+
+    /// The first hot batch leaves the memory.
+    fn spill_first(&mut self, flushed: OpNumber) {
+        let Some(HotBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
+        self.hot_start = batch.header.next_offset();
+        let until = op.max(rewritten);
+        if until <= flushed && self.spilled.is_empty() {
+            self.cold_end = self.hot_start;
+            return;
+        }
+        self.spilled.push_back(SpilledBatch {
+            base_offset: batch.header.base_offset,
+            next_offset: self.hot_start,
+            size: u32::try_from(batch.size()).expect("a batch below 4 GiB"),
+            op,
+            until,
+        });
+    }
+
+    /// Forgets batches that are in the database now.
+    fn forget_spilled(&mut self, flushed: OpNumber) {
+        while let Some(first) = self.spilled.front().filter(|first| first.until <= flushed) {
+            self.cold_end = first.next_offset;
+            self.spilled.pop_front();
+        }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.hot.iter().map(|hot| batch_bytes(&hot.batch)).sum::<u64>() + self.overlay.bytes()
+    }
+}
+
+/// A batch's size as counted everywhere in the store.
+pub fn batch_bytes(batch: &Batch) -> u64 {
+    u64::try_from(batch.size()).expect("a size fits 64 bits")
+}
+
+/// All logs and named values of a broker.
+#[derive(Debug, Clone, Default)]
+pub struct StoreCache {
+    logs: BTreeMap<LogId, CachedLog>,
+    meta: BTreeMap<String, Bytes>,
+    /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
+    /// skipped. `None`: never evicts.
+    order: Option<VecDeque<(OpNumber, LogId)>>,
+    /// Logs that have something in their overlay, or in the journal alone.
+    unflushed: BTreeSet<LogId>,
+    /// The last flush that they know of.
+    flushed: OpNumber,
+    hot_bytes: u64,
+    /// Batches that only the journal holds.
+    spilled: usize,
+}
+
+impl StoreCache {
+    pub fn with_eviction(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> StoreCache {
+        StoreCache { logs, meta, order: Some(VecDeque::new()), ..StoreCache::default() }
+    }
+
+    /// Bytes of batches in memory.
+    pub fn hot_bytes(&self) -> u64 {
+        self.hot_bytes
+    }
+
+    /// Whether a flush has to come before more batches can leave the memory.
+    pub fn needs_flush(&self) -> bool {
+        self.spilled >= SPILLED_MAX
+    }
+
+    /// A log, if it exists.
+    pub fn log(&self, log: LogId) -> Option<&CachedLog> {
+        self.logs.get(&log)
+    }
+
+    /// All logs, in order of id.
+    pub fn iter(&self) -> impl Iterator<Item = (LogId, &CachedLog)> {
+        self.logs.iter().map(|(id, log)| (*id, log))
+    }
+
+    /// What is known of every log.
+    pub fn infos(&self) -> Vec<LogInfo> {
+        self.iter().map(|(id, log)| info(id, log, log.extent.end)).collect()
+    }
+
+    /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
+    pub fn infos_at(&self, op: OpNumber) -> Vec<LogInfo> {
+        self.iter().map(|(id, log)| info(id, log, log.end_at(op))).collect()
+    }
+
+    pub fn meta(&self, key: &str) -> Option<Bytes> {
+        self.meta.get(key).cloned()
+    }
+
+    /// The names that begin with a prefix.
+    pub fn meta_keys(&self, prefix: &str) -> Vec<String> {
+        let from: (Bound<&str>, Bound<&str>) = (Bound::Included(prefix), Bound::Unbounded);
+        self.meta.range::<str, _>(from).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
+    }
+
+    /// Applies a write. Operations on logs that do not exist are without effect: their log was deleted before.
+    ///
+    /// # Panics
+    /// If a log is made twice, or a batch begins below its log's end.
+    pub fn apply(&mut self, op: &StorageOp, number: OpNumber) {
+        match op {
+            StorageOp::CreateLog { log, partition, topic } => {
+                let made = CachedLog::cold(*partition, topic, LogBounds { start: 0, end: 0 });
+                assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
+            }
+            StorageOp::DeleteLog { log } => self.delete(*log),
+            StorageOp::Append { log, batch } => self.append(*log, batch, number),
+            StorageOp::Truncate { log, end_offset } => self.truncate(*log, *end_offset),
+            StorageOp::Trim { log, start_offset } => self.trim(*log, *start_offset),
+            StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
+                self.rewrite(*log, &(*first_offset..*end_offset), batches, number);
+            }
+            StorageOp::Reset { log, offset } => {
+                if let Some(found) = self.logs.get_mut(log) {
+                    found.extent.reset(*offset);
+                    self.spilled -= found.spilled.len();
+                    self.hot_bytes -= clear(found);
+                }
+            }
+            StorageOp::PutMeta { key, value } => {
+                self.meta.insert(key.clone(), value.clone());
+            }
+            StorageOp::DeleteMeta { key } => {
+                self.meta.remove(key);
+            }
+        }
+    }
+
+    fn delete(&mut self, log: LogId) {
+        if let Some(removed) = self.logs.remove(&log) {
+            self.hot_bytes -= removed.bytes();
+            self.spilled -= removed.spilled.len();
+            for key in self.meta_keys(&meta_prefix(log)) {
+                self.meta.remove(&key);
+            }
+        }
+    }
+
+    fn append(&mut self, log: LogId, batch: &Batch, number: OpNumber) {
+        let Some(found) = self.logs.get_mut(&log) else { return };
+        found.extent.append(&batch.header);
+        found.hot.push_back(HotBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
+        self.hot_bytes += batch_bytes(batch);
+        if let Some(order) = &mut self.order {
+            order.push_back((number, log));
+        }
+    }
+
+    fn truncate(&mut self, log: LogId, end_offset: i64) {
+        let Some(found) = self.logs.get_mut(&log) else { return };
+        match found.extent.truncate(end_offset) {
+            Truncation::Nothing => {}
+            Truncation::All(_) => {
+                self.spilled -= found.spilled.len();
+                self.hot_bytes -= clear(found);
+            }
+            Truncation::To(end) => {
+                let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
+                self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
+                let retained = found.spilled.partition_point(|spilled| spilled.next_offset <= end);
+                self.spilled -= found.spilled.drain(retained..).count();
+                found.cold_end = found.cold_end.min(end);
+                found.hot_start = found.hot_start.min(end);
+                self.hot_bytes -= found.overlay.truncate(end);
+            }
+        }
+    }
+
+    fn trim(&mut self, log: LogId, start_offset: i64) {
+        let Some(found) = self.logs.get_mut(&log) else { return };
+        if found.extent.trim(start_offset) {
+            let start = found.extent.start;
+            let removed = found.first_hot(start);
+            self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
+            let removed = found.spilled.partition_point(|spilled| spilled.next_offset <= start);
+            self.spilled -= found.spilled.drain(..removed).count();
+        }
+    }
+
+    fn rewrite(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: OpNumber) {
+        let Some(found) = self.logs.get_mut(&log) else { return };
+        let before = found.bytes();
+        // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
+        let op = found.hot_in(range).last().map(|hot| hot.op);
+        let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
+        let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
+        if let Some(op) = op {
+            let hot = batches[cold.len()..].iter();
+            let made = |batch: &Batch| HotBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
+            let hot = hot.map(made).collect();
+            found.replace_hot(range, hot);
+        }
+        let next = found.hot_indexes(range).end;
+        if let Some(next) = found.hot.get_mut(next) {
+            next.rewritten = number;
+        }
+        if range.start < found.hot_start {
+            found.overlay.put(range.start..range.end.min(found.hot_start), cold, number);
+            self.unflushed.insert(log);
+        }
+        self.hot_bytes = self.hot_bytes + found.bytes() - before;
+    }
+
+    /// Undoes a rewriting of hot batches.
+    pub fn restore_hot(&mut self, log: LogId, range: Range<i64>, batches: Vec<HotBatch>) {
+        let Some(found) = self.logs.get_mut(&log) else { return };
+        let before = found.bytes();
+        found.replace_hot(&range, batches);
+        self.hot_bytes = self.hot_bytes + found.bytes() - before;
+    }
+
+    /// Forgets what was needed only until a flush.
+    fn forget_flushed(&mut self, flushed: OpNumber) {
+        if flushed == self.flushed {
+            return;
+        }
+        self.flushed = flushed;
+        let StoreCache { unflushed, logs, hot_bytes, spilled, .. } = self;
+        unflushed.retain(|log| {
+            let Some(found) = logs.get_mut(log) else { return false };
+            *hot_bytes -= found.overlay.drop_flushed(flushed);
+            *spilled -= found.spilled.len();
+            found.forget_spilled(flushed);
+            *spilled += found.spilled.len();
+            !found.overlay.is_empty() || !found.spilled.is_empty()
+        });
+    }
+
+    /// Removes batches from memory that are in the journal (write number at most `journaled`), the oldest first, until
+    /// at most `keep_bytes` are left. Writes up to `flushed` are in the database.
+    pub fn evict(&mut self, keep_bytes: u64, flushed: OpNumber, journaled: OpNumber) {
+        self.forget_flushed(flushed);
+        let Some(order) = &mut self.order else { return };
+        while self.hot_bytes > keep_bytes
+            && let Some(&(op, log)) = order.front().filter(|(op, _)| *op <= journaled)
+        {
+            if let Some(found) = self.logs.get_mut(&log) {
+                while let Some(first) = found.hot.front().filter(|hot| hot.op <= op) {
+                    // A compacted batch is nowhere else until its flush, and cannot follow batches that are only in the journal.
+                    let must_stay = first.is_compacted && (first.rewritten > flushed || !found.spilled.is_empty());
+                    if must_stay || self.spilled >= SPILLED_MAX && first.op > flushed {
+                        return;
+                    }
+                    self.hot_bytes -= batch_bytes(&first.batch);
+                    let before = found.spilled.len();
+                    found.spill_first(flushed);
+                    if found.spilled.len() > before {
+                        self.spilled += 1;
+                        self.unflushed.insert(log);
+                    }
+                }
+            }
+            order.pop_front();
+        }
+    }
+
+    /// Removes a log with its batches. [`StoreCache::put_log`] can restore it.
+    pub fn take_log(&mut self, log: LogId) -> Option<CachedLog> {
+        let taken = self.logs.remove(&log)?;
+        self.hot_bytes -= taken.bytes();
+        Some(taken)
+    }
+
+    /// Adds a log, or replaces the one with its id.
+    pub fn put_log(&mut self, log: LogId, state: CachedLog) {
+        self.take_log(log);
+        self.hot_bytes += state.bytes();
+        self.logs.insert(log, state);
+    }
+
+    /// Sets or removes a named value.
+    pub fn set_meta(&mut self, key: String, value: Option<Bytes>) {
+        match value {
+            Some(value) => self.meta.insert(key, value),
+            None => self.meta.remove(&key),
+        };
+    }
+}
+
+/// Adds batches while their total size stays within `max_bytes`, and the first one in any case. Returns whether all
+/// were added.
+pub fn collect_within<'a>(batches: impl Iterator<Item = &'a Batch>, max_bytes: usize, into: &mut Vec<Batch>) -> bool {
+    let mut taken: usize = into.iter().map(Batch::size).sum();
+    for batch in batches {
+        taken = taken.saturating_add(batch.size());
+        if taken > max_bytes && !into.is_empty() {
+            return false;
+        }
+        into.push(batch.clone());
+    }
+    true
+}
+
+/// Visits headers until the visitor breaks.
+pub fn visit_headers<'a>(
+    batches: impl Iterator<Item = &'a Batch>,
+    visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
+) -> ControlFlow<()> {
+    for batch in batches {
+        visit(&batch.header)?;
+    }
+    ControlFlow::Continue(())
+}
+
+/// The prefix of a log's own named values.
+pub fn meta_prefix(log: LogId) -> String {
+    format!("log/{}/", log.0)
+}
+
+/// The log that a named value belongs to, if any.
+pub fn meta_owner(key: &str) -> Option<LogId> {
+    key.strip_prefix("log/")?.split_once('/')?.0.parse().ok().map(LogId)
+}
+
+fn clear(log: &mut CachedLog) -> u64 {
+    let bytes = log.bytes();
+    log.hot.clear();
+    log.spilled.clear();
+    log.overlay = CompactionOverlay::default();
+    log.cold_end = log.extent.end;
+    log.hot_start = log.extent.end;
+    bytes
+}
+
+fn info(id: LogId, log: &CachedLog, end_offset: i64) -> LogInfo {
+    LogInfo {
+        log: id,
+        partition: log.partition,
+        topic: log.topic.to_string(),
+        start_offset: log.extent.start,
+        end_offset: end_offset.max(log.extent.start),
+    }
+}

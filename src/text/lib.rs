@@ -1,0 +1,20 @@
+//! Files and pipes from users, as editors, Windows and spreadsheets write them: text ([`DecodingReader`]) and rows of tables ([`CsvRows`]).
+//!
+//! All code that reads a user's file uses this crate, so a file that works in one place works everywhere. All output to a
+//! terminal goes through [`escape`].
+//!
+//! Not here: the meaning of the text.
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+mod csv_normalizer;
+mod csv_rows;
+mod encoding;
+pub mod escape;
+mod json;
+pub mod saved_queries;
+
+pub use csv::ByteRecord;
+pub use csv_rows::{CsvRows, MixedSeparators, column_name};
+pub use encoding::{DecodingReader, Encoding, as_utf8};
+pub use json::{OrderedFields, from_hex};

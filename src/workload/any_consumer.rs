@@ -1,0 +1,230 @@
+//! The reader for `consume` here and on the command line: a consumer, or a group member.
+//!
+//! Invariant: a member commits a record only after the caller has reported it as processed.
+//!
+//! Not here: the output, and when reading ends.
+
+use crate::share_member::ShareMember;
+use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset};
+use kafkarium_client::group::GroupConsumer;
+use kafkarium_client::member::assignor::Assignor;
+use kafkarium_client::member::{MemberEvent, MemberOptions, MemberProtocol};
+use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_command::{Acknowledgement, AutoOffsetReset, ConsumeOptions, GroupOptions, GroupProtocol};
+use std::hash::{BuildHasher, Hasher, RandomState};
+
+/// Between two commits of what was read, in milliseconds.
+const COMMIT_INTERVAL_MS: u64 = 1_000;
+/// How long the others wait for a member that does not join again, in milliseconds.
+const REBALANCE_TIMEOUT_MS: u32 = 60_000;
+/// How long a member may take to commit and to leave, in milliseconds: as long as Java's consumer. A member that does not leave keeps its partitions until its
+/// session ends, and a busy cluster may take seconds to write a commit.
+pub const LEAVE_TIMEOUT_MS: u64 = 30_000;
+
+/// An id that no other member has.
+pub fn new_member_id() -> String {
+    let random = || RandomState::new().build_hasher().finish();
+    uuid::Builder::from_random_bytes((u128::from(random()) << 64 | u128::from(random())).to_be_bytes())
+        .into_uuid()
+        .to_string()
+}
+
+/// A consumer without a group, in a consumer group, or in a share group.
+#[derive(Debug, Clone)]
+pub enum AnyConsumer {
+    /// Reads without a group.
+    Standalone(Box<Consumer>),
+    /// Reads the partitions that its group assigns.
+    Group(Box<GroupConsumer>),
+    /// Reads in a share group.
+    Share(Box<ShareMember>),
+}
+
+impl AnyConsumer {
+    /// The reader that a command wants. `options.reset` does not count; `member_id` gives an id that no other member has.
+    pub fn new(command: &ConsumeOptions, options: ConsumerOptions, member_id: impl FnOnce() -> String) -> AnyConsumer {
+        let topics = [command.topic.clone()];
+        let GroupOptions { group, reset, instance_id, session_timeout, protocol } = &command.membership;
+        let Some(group) = group else { return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options))) };
+        if *protocol == GroupProtocol::Share {
+            return AnyConsumer::Share(Box::new(ShareMember::new(command, group, member_id(), options.max_wait_ms)));
+        }
+        let reset = match reset {
+            AutoOffsetReset::Earliest => OffsetReset::Earliest,
+            AutoOffsetReset::Latest => OffsetReset::Latest,
+            AutoOffsetReset::None => OffsetReset::Fail,
+        };
+        let defaults = MemberOptions::new(group, &topics);
+        let assignors = match protocol {
+            GroupProtocol::Cooperative => vec![Assignor::CooperativeSticky],
+            _ => defaults.assignors.clone(),
+        };
+        let protocol = match protocol {
+            GroupProtocol::Classic | GroupProtocol::Cooperative => MemberProtocol::Classic,
+            _ => MemberProtocol::Consumer { member_id: member_id() },
+        };
+        let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);
+        let member = MemberOptions {
+            protocol,
+            assignors,
+            instance: instance_id.clone(),
+            session_timeout_ms,
+            heartbeat_interval_ms: (session_timeout_ms / 10).clamp(100, 3_000),
+            rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
+            auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
+            ..defaults
+        };
+        AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..options })))
+    }
+
+    /// The generation or epoch of its group that it is in, if it is in one.
+    pub fn generation(&self) -> Option<i32> {
+        match self {
+            AnyConsumer::Standalone(_) => None,
+            AnyConsumer::Group(consumer) => Some(consumer.member().generation()).filter(|generation| *generation >= 0),
+            AnyConsumer::Share(member) => member.consumer().membership().map(|(epoch, _)| epoch),
+        }
+    }
+
+    /// Sets how many records it processes per second; `None`: no limit.
+    pub fn set_rate(&mut self, records_per_s: Option<u32>) {
+        if let AnyConsumer::Share(member) = self {
+            member.set_rate(records_per_s);
+        }
+    }
+
+    /// How it acknowledges records from now on. False if it is in no share group.
+    pub fn set_acknowledgement(&mut self, with: Acknowledgement) -> bool {
+        let AnyConsumer::Share(member) = self else { return false };
+        member.set_acknowledgement(with);
+        true
+    }
+
+    /// At most `limit` records, in the order of each partition.
+    pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
+        match self {
+            AnyConsumer::Standalone(consumer) => {
+                let mut records = consumer.take_records();
+                records.truncate(limit);
+                records
+            }
+            AnyConsumer::Group(consumer) => consumer.take_records(limit),
+            AnyConsumer::Share(member) => member.take_records(limit),
+        }
+    }
+
+    /// Marks the last records that were taken as processed.
+    pub fn mark_processed(&mut self) {
+        match self {
+            AnyConsumer::Standalone(_) => {}
+            AnyConsumer::Group(consumer) => consumer.mark_processed(),
+            AnyConsumer::Share(member) => member.mark_processed(),
+        }
+    }
+
+    /// What happened in its group since the last time.
+    pub fn take_events(&mut self) -> Vec<MemberEvent> {
+        match self {
+            AnyConsumer::Standalone(_) | AnyConsumer::Share(_) => Vec::new(),
+            AnyConsumer::Group(consumer) => consumer.take_events(),
+        }
+    }
+
+    /// Permanent errors since the last call.
+    pub fn take_errors(&mut self) -> Vec<String> {
+        match self {
+            AnyConsumer::Standalone(consumer) => consumer.take_errors(),
+            AnyConsumer::Group(consumer) => {
+                let mut errors = consumer.take_errors();
+                errors.extend(consumer.member().failure().map(str::to_owned));
+                errors
+            }
+            AnyConsumer::Share(member) => member.take_errors(),
+        }
+    }
+
+    /// Whether everything that it reads was read to the end.
+    pub fn is_at_end(&self) -> bool {
+        match self {
+            AnyConsumer::Standalone(consumer) => consumer.is_at_end(),
+            AnyConsumer::Group(consumer) => consumer.is_at_end(),
+            AnyConsumer::Share(member) => member.consumer().is_idle(),
+        }
+    }
+
+    /// Whether it is a member without partitions, because others have them all.
+    pub fn has_empty_assignment(&self) -> bool {
+        match self {
+            AnyConsumer::Standalone(_) => false,
+            // Unknown until it has its assignment.
+            AnyConsumer::Group(consumer) => {
+                consumer.member().valid_generation().is_some() && consumer.member().owned().is_empty()
+            }
+            AnyConsumer::Share(member) => member.consumer().membership().is_some_and(|(_, partitions)| partitions == 0),
+        }
+    }
+
+    /// Why it got nothing in time, if that is known: a member has to find its coordinator before it reads a record.
+    pub fn stall_reason(&self, command: &ConsumeOptions) -> Option<String> {
+        let group = command.membership.group.as_ref()?;
+        let has_coordinator = match self {
+            AnyConsumer::Standalone(_) => return None,
+            AnyConsumer::Group(consumer) => consumer.member().coordinator().is_some(),
+            AnyConsumer::Share(member) => member.consumer().has_coordinator(),
+        };
+        if !has_coordinator {
+            return Some(format!("no coordinator of {group} answers (COORDINATOR_NOT_AVAILABLE)"));
+        }
+        let AnyConsumer::Group(consumer) = self else { return None };
+        consumer
+            .member()
+            .valid_generation()
+            .is_none()
+            .then(|| format!("{group} still waits for its other members (REBALANCE_IN_PROGRESS)"))
+    }
+
+    /// Commits what was processed and leaves the group. It has left when [`has_left`](AnyConsumer::has_left) is true.
+    pub fn leave(&mut self, now_ms: u64) {
+        match self {
+            AnyConsumer::Standalone(_) => {}
+            AnyConsumer::Group(consumer) => consumer.leave(now_ms, LEAVE_TIMEOUT_MS),
+            AnyConsumer::Share(member) => member.leave(),
+        }
+    }
+
+    /// Whether the offsets of all processed records are committed. A reader without a group has nothing to commit.
+    pub fn is_committed(&self) -> bool {
+        match self {
+            AnyConsumer::Standalone(_) => true,
+            AnyConsumer::Group(consumer) => consumer.member().is_committed(),
+            AnyConsumer::Share(member) => member.is_confirmed(),
+        }
+    }
+
+    /// Whether it is in no group, or not any more.
+    pub fn has_left(&self) -> bool {
+        match self {
+            AnyConsumer::Standalone(_) => true,
+            AnyConsumer::Group(consumer) => consumer.member().has_left(),
+            AnyConsumer::Share(member) => member.consumer().has_left(),
+        }
+    }
+}
+
+impl Client for AnyConsumer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        match self {
+            AnyConsumer::Standalone(consumer) => consumer.poll(now_ms),
+            AnyConsumer::Group(consumer) => consumer.poll(now_ms),
+            AnyConsumer::Share(member) => member.poll(now_ms),
+        }
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        match self {
+            AnyConsumer::Standalone(consumer) => consumer.on_result(now_ms, call, result),
+            AnyConsumer::Group(consumer) => consumer.on_result(now_ms, call, result),
+            AnyConsumer::Share(member) => member.on_result(now_ms, call, result),
+        }
+    }
+}

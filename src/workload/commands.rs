@@ -1,0 +1,144 @@
+//! Commands about clients: the demo workload, background producers and consumers, and records that are written and read
+//! once. The replies are the same on every host.
+//!
+//! Not here: the clients (`Workload` on sockets, `sim/run/execute/clients.rs` in a simulated cluster).
+
+use super::DEMO;
+use kafkarium_admin::reassignment::Reassigner;
+use kafkarium_command::values::Rate;
+use kafkarium_command::{
+    Acknowledgement, BackgroundConsumer, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceOptions, Reply,
+};
+use serde_json::json;
+
+/// What a command can do to a background consumer.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum ConsumerAction {
+    /// It is killed: its group learns of it when its session ends.
+    Kill,
+    /// It is suspended.
+    Pause,
+    /// It continues at full speed.
+    Resume,
+    /// It reads no faster than this.
+    Slow(Rate),
+    /// How it acknowledges its records.
+    Acknowledge(Acknowledgement),
+}
+
+impl ConsumerAction {
+    /// The error if there is no such consumer.
+    pub fn not_found_message(self, name: &str) -> String {
+        match self {
+            ConsumerAction::Acknowledge(_) => format!("no reader {name} of a share group runs"),
+            _ => format!("no reader {name} runs"),
+        }
+    }
+}
+
+/// Clients that commands start, on sockets or in a simulated cluster.
+pub trait WorkloadClients {
+    /// Starts the demo workload; false if it runs already.
+    fn start_demo(&mut self) -> bool;
+    /// Starts a steady load; false if one of its name runs.
+    fn start_load(&mut self, produce: &ProduceOptions) -> bool;
+    /// Ends the load with a name, or all. Returns what ran, in words.
+    fn stop_loads(&mut self, name: Option<&str>) -> Vec<String>;
+    /// Writes records and waits until they are acknowledged or given up.
+    fn produce_once(&mut self, produce: &ProduceOptions) -> Reply;
+    /// Starts a background consumer in a group; false if one of its name runs.
+    fn start_consumer(&mut self, join: &BackgroundConsumer) -> bool;
+    /// Lets the consumer with a name, or all, leave their groups. Returns their names.
+    fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String>;
+    /// Applies an action to a consumer; false if none with the name supports it.
+    fn control_consumer(&mut self, name: &str, action: ConsumerAction) -> bool;
+    /// Reads until the requested number of records, the end or a timeout is reached.
+    fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply;
+    /// Continues moves that a command has started.
+    fn start_mover(&mut self, mover: Reassigner);
+    /// Starts no further moves for [`WorkloadClients::start_mover`].
+    fn stop_movers(&mut self);
+    /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.
+    fn on_topic_deleted(&mut self, topic: &str);
+}
+
+/// Executes `demo`.
+pub fn execute_demo(clients: &mut dyn WorkloadClients) -> Reply {
+    if clients.start_demo() {
+        return Reply::done(format!(
+            "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
+        ));
+    }
+    Reply::failed("the demo workload runs already")
+}
+
+/// Executes `produce …` and `produce stop`. It does not wait for a load.
+pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceCommand) -> Reply {
+    match command {
+        ProduceCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
+            (Some(name), []) => Reply::failed(format!("no load {name} runs")),
+            (None, []) => Reply::done("no load runs"),
+            (_, names) => {
+                Reply::with_data(format!("stopped {}; the ledger stays", names.join(", ")), json!({ "stopped": names }))
+            }
+        },
+        ProduceCommand::Records(produce) => {
+            let Some(rate) = produce.load.rate else { return clients.produce_once(produce) };
+            let (name, topic) = (produce.load_name(), &produce.topic);
+            if !clients.start_load(produce) {
+                return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));
+            }
+            let text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
+            Reply::with_data(text, json!({ "load": name, "topic": topic }))
+        }
+    }
+}
+
+/// Executes `consume …`, and the commands for background consumers.
+pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeCommand) -> Reply {
+    let options = match command {
+        ConsumeCommand::Records(consume) => Some(consume),
+        ConsumeCommand::Join(join) => Some(&join.consume),
+        _ => None,
+    };
+    if let Some(Err(reason)) = options.map(ConsumeOptions::validate) {
+        return Reply::failed(reason);
+    }
+    let (name, action, done) = match command {
+        ConsumeCommand::Records(consume) if consume.follow && consume.max.is_none() => {
+            return Reply::failed(
+                "--follow needs --max here: only `kafkarium consume` and the console's tail follow without end",
+            );
+        }
+        ConsumeCommand::Records(consume) => return clients.consume_once(consume),
+        ConsumeCommand::Join(join) => {
+            if !clients.start_consumer(join) {
+                let name = &join.name;
+                return Reply::failed(format!("a reader {name} runs already: stop it, or choose another --name"));
+            }
+            return Reply::with_data(
+                join.started_message(),
+                json!({ "reader": join.name, "topic": join.consume.topic }),
+            );
+        }
+        ConsumeCommand::Stop { name } => {
+            return ConsumeCommand::stopped_reply(name.as_deref(), &clients.stop_consumers(name.as_deref()));
+        }
+        ConsumeCommand::Kill { name } => (name, ConsumerAction::Kill, "is dead"),
+        ConsumeCommand::Pause { name } => (name, ConsumerAction::Pause, "is paused"),
+        ConsumeCommand::Resume { name } => (name, ConsumerAction::Resume, "reads again"),
+        ConsumeCommand::Slow { name, rate } => (name, ConsumerAction::Slow(*rate), "is slow"),
+        ConsumeCommand::Acknowledge { name, with } => {
+            let done = match with {
+                Acknowledgement::Accept => "accepts its records",
+                Acknowledgement::Release => "releases its records",
+                Acknowledgement::Reject => "rejects its records",
+            };
+            (name, ConsumerAction::Acknowledge(*with), done)
+        }
+    };
+    if clients.control_consumer(name, action) {
+        return Reply::with_data(format!("{name} {done}"), json!({ "reader": name }));
+    }
+    Reply::failed(action.not_found_message(name))
+}

@@ -1,0 +1,176 @@
+//! The records of the demo workload: customers click, order and pay, each with a key, so that the order per key has a
+//! meaning; and the members of the group that reads them.
+//!
+//! Invariants: record n is the same in every run. All records of a customer are in one partition of a topic. Topics
+//! keep at most 64 MiB per partition.
+//!
+//! Not here: when records are written (`load`).
+
+use crate::any_consumer::AnyConsumer;
+use bytes::Bytes;
+use kafka_protocol::messages::CreateTopicsRequest;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::consumer::{ConsumerOptions, OffsetReset};
+use kafkarium_client::group::GroupConsumer;
+use kafkarium_client::member::MemberOptions;
+use kafkarium_client::member::assignor::Assignor;
+use kafkarium_client::metadata::topic_name;
+use kafkarium_client::producer::ProducerRecord;
+use kafkarium_command::DEMO_TOPICS as TOPICS;
+use kafkarium_engine::prng::Prng;
+use kafkarium_protocol::codec::Request;
+use std::time::Duration;
+
+/// From one record to the next: 200 a second over all topics.
+pub(super) const INTERVAL: Duration = Duration::from_millis(5);
+/// The share of each topic in twenty records.
+const SHARES: [(&str, u64); 3] = [("clicks", 11), ("orders", 6), ("payments", 3)];
+const CUSTOMERS: u64 = 240;
+const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
+const PAGES: [&str; 6] = ["home", "search", "lamp", "chair", "basket", "checkout"];
+/// A segment, and with [`RETENTION_BYTES`] before the one that is written to, 64 MiB at most.
+const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
+const RETENTION_BYTES: u64 = 48 * 1024 * 1024;
+
+/// The group of its readers.
+pub const GROUP: &str = "orders-app";
+/// How many members it has.
+pub const READERS: usize = 2;
+
+/// The session timeout of its members, in milliseconds; longer if the brokers require it.
+pub const SESSION_TIMEOUT_MS: u32 = 3_000;
+/// Between two heartbeats, in milliseconds: how soon a member hears of a rebalance.
+const HEARTBEAT_INTERVAL_MS: u32 = 300;
+/// How long the others wait for a member that does not join again, in milliseconds.
+const REBALANCE_TIMEOUT_MS: u32 = 5_000;
+/// Between two commits, in milliseconds.
+const COMMIT_INTERVAL_MS: u64 = 1_000;
+
+/// The name of reader `number`, from 1: what `consume pause` calls it.
+pub fn reader_name(number: usize) -> String {
+    format!("{GROUP}-{number}")
+}
+
+/// One of its readers. `is_new`: the topics are made for this load, and read from the first record on.
+pub fn reader(session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
+    let member = MemberOptions {
+        assignors: vec![Assignor::CooperativeSticky],
+        session_timeout_ms,
+        heartbeat_interval_ms: HEARTBEAT_INTERVAL_MS,
+        rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
+        auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
+        ..MemberOptions::new(GROUP, &topics())
+    };
+    let reset = if is_new { OffsetReset::Earliest } else { OffsetReset::Latest };
+    AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))
+}
+
+/// The names of the topics.
+pub fn topics() -> Vec<String> {
+    TOPICS.iter().map(|(name, _)| (*name).to_owned()).collect()
+}
+
+/// Asks for the topics. Those that are there already stay as they are.
+pub fn create_topics_request() -> Request {
+    let config = |name: &str, value: u64| {
+        CreatableTopicConfig::default()
+            .with_name(StrBytes::from_string(name.to_owned()))
+            .with_value(Some(StrBytes::from_string(value.to_string())))
+    };
+    let topic = |(name, partitions): &(&str, i32)| {
+        CreatableTopic::default()
+            .with_name(topic_name(name))
+            .with_num_partitions(*partitions)
+            .with_replication_factor(-1)
+            .with_configs(vec![config("retention.bytes", RETENTION_BYTES), config("segment.bytes", SEGMENT_BYTES)])
+    };
+    let topics = TOPICS.iter().map(topic).collect();
+    Request::CreateTopics(CreateTopicsRequest::default().with_timeout_ms(10_000).with_topics(topics))
+}
+
+/// Record `number`, from 1.
+pub(super) fn record(number: u64, timestamp_ms: i64) -> ProducerRecord {
+    let mut rng = Prng::new(number);
+    let customer = rng.below(CUSTOMERS);
+    let key = format!("{}-{}", REGIONS[usize::try_from(customer % 4).expect("below 4")], 4_400 + customer);
+    let order = 88_000 + number;
+    let total = 500 + rng.below(40_000);
+    let topic = topic_of(number);
+    let value = match topic {
+        "clicks" => {
+            let page = rng.pick(&PAGES).expect("there are pages");
+            format!(r#"{{"customer":"{key}","page":"{page}","ms":{}}}"#, 20 + rng.below(400))
+        }
+        "orders" => {
+            let (sku, count) = (rng.below(900), 1 + rng.below(4));
+            format!(
+                r#"{{"id":{order},"customer":"{key}","total":{}.{:02},"items":[{{"sku":"a-{sku}","count":{count}}}]}}"#,
+                total / 100,
+                total % 100
+            )
+        }
+        _ => {
+            let card = if rng.chance(1, 3) { "sepa" } else { "card" };
+            format!(
+                r#"{{"order":{order},"customer":"{key}","amount":{}.{:02},"by":"{card}"}}"#,
+                total / 100,
+                total % 100
+            )
+        }
+    };
+    ProducerRecord {
+        topic: topic.to_owned(),
+        partition: None,
+        key: Some(Bytes::from(key)),
+        value: Some(Bytes::from(value)),
+        headers: Vec::new(),
+        timestamp_ms,
+    }
+}
+
+fn topic_of(number: u64) -> &'static str {
+    // Scattered, so that a tick holds some of each.
+    let mut slot = number * 7 % SHARES.iter().map(|(_, share)| share).sum::<u64>();
+    for (topic, share) in SHARES {
+        match slot.checked_sub(share) {
+            Some(left) => slot = left,
+            None => return topic,
+        }
+    }
+    unreachable!("the place is below the sum of the shares")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafkarium_client::metadata::partition_for_key;
+    use std::collections::{BTreeMap, BTreeSet};
+
+    #[test]
+    fn every_topic_gets_its_share_and_every_partition_some() {
+        let mut partitions_used: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
+        let mut counts: BTreeMap<String, u64> = BTreeMap::new();
+        for number in 1..=2_000 {
+            let record = record(number, 0);
+            let partitions = TOPICS.iter().find(|(name, _)| *name == record.topic).expect("a known topic").1;
+            let key = record.key.expect("every record has a key");
+            partitions_used.entry(record.topic.clone()).or_default().insert(partition_for_key(&key, partitions));
+            *counts.entry(record.topic).or_default() += 1;
+        }
+        for (topic, partitions) in TOPICS {
+            assert_eq!(partitions_used[topic].len(), usize::try_from(partitions).expect("positive"), "{topic}");
+        }
+        assert_eq!((counts["clicks"], counts["orders"], counts["payments"]), (1_100, 600, 300));
+    }
+
+    #[test]
+    fn values_are_json_and_the_same_in_every_run() {
+        for number in 1..200 {
+            let record = record(number, 5);
+            let value = record.value.clone().expect("every record has a value");
+            serde_json::from_slice::<serde_json::Value>(&value).expect("the value is JSON");
+            assert_eq!(super::record(number, 5), record);
+        }
+    }
+}

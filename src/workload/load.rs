@@ -1,0 +1,211 @@
+//! A background producer with a constant rate, which reports each record to the ledger.
+//!
+//! Invariants: at most [`IN_FLIGHT_MAX`] records are unacknowledged, and no more are sent then. Every record has its
+//! tag. A load that is stopped waits a moment for acknowledgements, so that its ledger is complete.
+//!
+//! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients
+//! of a simulated cluster.
+
+use crate::{ClockSpeed, RatePacer, RecordSource, acks_number};
+use bytes::Bytes;
+use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
+use kafkarium_client::producer::{Producer, ProducerOptions};
+use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::ledger::{Ledger, LoadId, RecordTag, TAG_HEADER};
+use std::collections::BTreeMap;
+use std::fmt::Arguments;
+use std::time::Duration;
+
+/// The most records in flight.
+const IN_FLIGHT_MAX: usize = 5_000;
+/// A record that no broker acknowledges is given up after this long, in milliseconds.
+const DELIVERY_TIMEOUT_MS: u64 = 30_000;
+/// A topic that is gone is tried again after this long, in milliseconds.
+const MISSING_TOPIC_RETRY_MS: u64 = 10_000;
+/// After this long a load begins although its reader has no position yet, in milliseconds.
+const READER_TIMEOUT_MS: u64 = 5_000;
+/// How often it checks whether its reader has one, in milliseconds.
+const CHECK_INTERVAL_MS: u64 = 10;
+/// How long a stopped load waits for acknowledgements, in milliseconds.
+const DRAIN_TIMEOUT_MS: u64 = 3_000;
+
+/// How a load is doing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LoadStatus {
+    pub is_running: bool,
+    /// Records sent.
+    pub sent: u64,
+    /// Of those, acknowledged.
+    pub acked: u64,
+    /// Of those, given up.
+    pub failed: u64,
+    /// Records that were due and not sent, because too many were under way.
+    pub skipped: u64,
+}
+
+/// A background producer with a constant rate, which reports each record to the ledger.
+#[derive(Debug, Clone)]
+pub struct LoadProducer {
+    /// What `produce stop` calls it.
+    pub name: String,
+    /// Its `client.id`.
+    pub client_id: String,
+    producer: Producer,
+    source: RecordSource,
+    id: LoadId,
+    pacer: RatePacer,
+    /// Records of this much time go in one batch: fewer requests, still quick to the eye.
+    tick: Duration,
+    /// In how many partitions its reader needs a position.
+    needed_positions: usize,
+    start_deadline: Instant,
+    last: Instant,
+    next_send_at: Instant,
+    /// No more records from here on.
+    stopped_at: Option<Instant>,
+    number: u64,
+    /// The producer's record numbers, each with the load's number and the topic.
+    in_flight: BTreeMap<u64, (u64, String)>,
+    /// Topics that are gone, and when they are tried again.
+    missing_topics: BTreeMap<String, Instant>,
+    /// How it is doing.
+    pub status: LoadStatus,
+}
+
+impl LoadProducer {
+    /// A new load, which waits until its reader has a position in `needed_positions` partitions. The ledger already
+    /// knows the load.
+    pub fn new(
+        name: &str,
+        source: RecordSource,
+        needed_positions: usize,
+        id: LoadId,
+        tick: Duration,
+        now: Instant,
+    ) -> LoadProducer {
+        let options = ProducerOptions {
+            acks: acks_number(source.acks()),
+            delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
+            metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
+            creates_topics: !matches!(source, RecordSource::Demo),
+            ..ProducerOptions::default()
+        };
+        LoadProducer {
+            name: name.to_owned(),
+            client_id: format!("kafkarium-{name}"),
+            producer: Producer::new(options),
+            pacer: RatePacer::new(source.interval()),
+            source,
+            id,
+            tick,
+            needed_positions,
+            start_deadline: now.plus_millis(READER_TIMEOUT_MS),
+            last: now,
+            next_send_at: now,
+            stopped_at: None,
+            number: 0,
+            in_flight: BTreeMap::new(),
+            missing_topics: BTreeMap::new(),
+            status: LoadStatus { is_running: true, ..LoadStatus::default() },
+        }
+    }
+
+    /// Sends no more records, and waits for the others.
+    pub fn stop(&mut self, now: Instant) {
+        self.stopped_at.get_or_insert(now);
+        self.status.is_running = false;
+    }
+
+    /// Whether it writes to a topic and to no other.
+    pub fn writes_to(&self, topic: &str) -> bool {
+        self.source.topics().iter().all(|own| own == topic)
+    }
+
+    /// Whether all records that it has sent are done, or it has waited long enough.
+    pub fn is_done(&self, now: Instant) -> bool {
+        self.stopped_at.is_some_and(|stopped_at| {
+            self.producer.pending_count() == 0 || now >= stopped_at.plus_millis(DRAIN_TIMEOUT_MS)
+        })
+    }
+
+    /// When it has to be polled next.
+    pub fn next_at(&self) -> Instant {
+        self.stopped_at.map_or(self.next_send_at, |stopped_at| stopped_at.plus_millis(DRAIN_TIMEOUT_MS))
+    }
+
+    /// Sends the records that are due. `positions`: in how many partitions its reader has a position.
+    pub fn send_due(&mut self, now: Instant, wall_ms: i64, speed: ClockSpeed, positions: usize) {
+        if self.stopped_at.is_some() || now < self.next_send_at {
+            return;
+        }
+        let elapsed = now.since(self.last);
+        self.last = now;
+        if self.number == 0 && now < self.start_deadline && positions < self.needed_positions {
+            self.next_send_at = now.plus_millis(CHECK_INTERVAL_MS);
+            return;
+        }
+        self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
+        let due = self.pacer.take_due(elapsed, speed);
+        self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
+        for _ in 0..due.min(self.source.count().map_or(u64::MAX, |count| count - self.number)) {
+            self.number += 1;
+            self.send(now, wall_ms);
+        }
+        if self.source.count() == Some(self.number) {
+            self.stop(now);
+        }
+    }
+
+    /// What it writes to.
+    pub fn topics(&self) -> Vec<String> {
+        self.source.topics()
+    }
+
+    fn send(&mut self, now: Instant, wall_ms: i64) {
+        let mut record = self.source.record(self.number, wall_ms);
+        if self.producer.pending_count() >= IN_FLIGHT_MAX || self.missing_topics.contains_key(&record.topic) {
+            self.status.skipped += 1;
+            return;
+        }
+        let tag = RecordTag { load: self.id, number: self.number };
+        record.headers.push((TAG_HEADER.to_owned(), Some(Bytes::from(tag.to_string()))));
+        let topic = record.topic.clone();
+        let sent = self.producer.send(now.as_millis(), record);
+        // The producer counts what it was given; the tag counts what was due. They differ by what was skipped.
+        self.in_flight.insert(sent, (self.number, topic));
+        self.status.sent += 1;
+    }
+
+    /// Reports the results of records to the ledger, and failed records to `log`.
+    pub fn report_deliveries(&mut self, now: Instant, ledger: &mut Ledger, log: &mut dyn FnMut(Arguments)) {
+        for delivery in self.producer.take_deliveries() {
+            let Some((number, topic)) = self.in_flight.remove(&delivery.record) else { continue };
+            match (&delivery.partition, &delivery.outcome) {
+                (Some(partition), Ok(offset)) => {
+                    self.status.acked += 1;
+                    ledger.on_acked(RecordTag { load: self.id, number }, partition, *offset);
+                }
+                (partition, outcome) => {
+                    self.status.failed += 1;
+                    if partition.is_none() {
+                        self.missing_topics.insert(topic, now.plus_millis(MISSING_TOPIC_RETRY_MS));
+                    }
+                    if let Err(error) = outcome {
+                        log(format_args!("gives up record {number}: {error}"));
+                    }
+                }
+            }
+        }
+    }
+}
+
+impl Client for LoadProducer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        self.producer.poll(now_ms)
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        self.producer.on_result(now_ms, call, result);
+    }
+}

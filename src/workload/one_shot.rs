@@ -1,0 +1,605 @@
+//! Writes or reads records once, for commands and the console's forms.
+//!
+//! Invariants: the reply accounts for every record. Reading ends at the end offset of the start, at the requested
+//! number, or after a timeout without records.
+//!
+//! Not here: background producers (`load`), and following a topic (`tail`).
+
+use super::{acks_number, wall_ms};
+use crate::any_consumer::{AnyConsumer, new_member_id};
+use crate::open_transaction::HangingProducer;
+use bytes::Bytes;
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
+use kafkarium_client::metadata::TopicPartition;
+use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
+use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_command::DisplayRecord;
+use kafkarium_command::values::StartPosition as ReadFrom;
+use kafkarium_command::{Acks, ConsumeOptions, ProduceDraft, ProduceOptions, Reply};
+use kafkarium_engine::time::Instant;
+use kafkarium_schemas::cache::SchemaCache;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The name of our clients for brokers.
+pub(super) const CLIENT_ID: &str = "kafkarium";
+/// The most records in flight.
+const IN_FLIGHT_MAX: u64 = 5_000;
+/// How often a reader checks whether it has waited long enough, in milliseconds.
+const CHECK_INTERVAL_MS: u64 = 100;
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Fills `%n` in.
+fn expand_template(escape_bytes: &str, number: u64) -> Bytes {
+    Bytes::from(escape_bytes.replace("%n", &number.to_string()))
+}
+
+/// Record `number` of a command.
+pub fn generate_record(produce: &ProduceOptions, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    let mut value = match &produce.value {
+        Some(value) => Some(expand_template(value, number)),
+        None => (!produce.tombstone).then(|| Bytes::from(format!("record {number}"))),
+    };
+    if let (Some(size), Some(escape_bytes)) = (produce.load.size, &value) {
+        let mut padded = escape_bytes.to_vec();
+        padded.resize(usize::try_from(size.0).unwrap_or(usize::MAX), b'.');
+        value = Some(padded.into());
+    }
+    let header =
+        |header: &kafkarium_command::values::Setting| (header.key.clone(), Some(Bytes::from(header.value.clone())));
+    ProducerRecord {
+        topic: produce.topic.clone(),
+        partition: produce.partition,
+        key: produce.key.as_deref().map(|key| expand_template(key, number)),
+        value,
+        headers: produce.header.iter().map(header).collect(),
+        timestamp_ms,
+    }
+}
+
+/// Records to be written.
+#[derive(Debug, Clone)]
+pub struct ProduceJob {
+    acks: Acks,
+    count: u64,
+    /// The transactional id of the transaction that they are left in.
+    transaction: Option<String>,
+    template: RecordTemplate,
+}
+
+#[derive(Debug, Clone)]
+enum RecordTemplate {
+    /// Made up by a command.
+    Generated(Box<ProduceOptions>),
+    /// The same record each time.
+    Fixed(Box<ProducerRecord>),
+}
+
+impl ProduceJob {
+    pub fn from_command(produce: &ProduceOptions) -> ProduceJob {
+        let (acks, count) = (produce.acks, produce.load.count.unwrap_or(1));
+        let transaction = produce.open_transaction.clone();
+        ProduceJob { acks, count, transaction, template: RecordTemplate::Generated(Box::new(produce.clone())) }
+    }
+
+    pub(super) fn from_draft(draft: &ProduceDraft) -> ProduceJob {
+        let (acks, count) = (draft.acks, u64::from(draft.count.max(1)));
+        let bytes = |escape_bytes: &String| Bytes::from(escape_bytes.clone());
+        let record = ProducerRecord {
+            topic: draft.topic.clone(),
+            partition: draft.partition,
+            key: draft.key.as_ref().map(bytes),
+            value: draft.value.as_ref().map(bytes),
+            headers: draft.headers.iter().map(|(name, value)| (name.clone(), Some(bytes(value)))).collect(),
+            timestamp_ms: 0,
+        };
+        ProduceJob { acks, count, transaction: None, template: RecordTemplate::Fixed(Box::new(record)) }
+    }
+
+    fn record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+        match &self.template {
+            RecordTemplate::Generated(produce) => generate_record(produce, number, timestamp_ms),
+            RecordTemplate::Fixed(record) => ProducerRecord { timestamp_ms, ..(**record).clone() },
+        }
+    }
+}
+
+/// The producer of a batch.
+#[derive(Debug, Clone)]
+enum JobProducer {
+    /// A producer like any other.
+    Plain(Box<Producer>),
+    /// One that leaves its transaction open.
+    Hanging(Box<HangingProducer>),
+}
+
+/// A batch that is being written: its producer, and the results.
+#[derive(Debug, Clone)]
+pub struct OneShotProducer {
+    job: ProduceJob,
+    sender: JobProducer,
+    sent: u64,
+    written: ProduceSummary,
+}
+
+impl OneShotProducer {
+    /// Nothing is written yet.
+    pub fn new(job: ProduceJob) -> OneShotProducer {
+        let options = ProducerOptions {
+            acks: acks_number(job.acks),
+            delivery_timeout_ms: u64::try_from(super::COMMAND_TIMEOUT.as_millis()).expect("seconds"),
+            ..ProducerOptions::default()
+        };
+        let sender = match &job.transaction {
+            Some(name) => JobProducer::Hanging(Box::new(HangingProducer::new(name))),
+            None => JobProducer::Plain(Box::new(Producer::new(options))),
+        };
+        OneShotProducer { job, sender, sent: 0, written: ProduceSummary::default() }
+    }
+
+    /// Gives the producer as many records as may be under way.
+    pub fn fill(&mut self, now_ms: u64, wall_ms: i64) {
+        match &mut self.sender {
+            JobProducer::Plain(producer) => {
+                while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
+                    self.sent += 1;
+                    producer.send(now_ms, self.job.record(self.sent, wall_ms));
+                }
+            }
+            JobProducer::Hanging(hanging) => {
+                if self.sent == 0 {
+                    self.sent = self.job.count;
+                    hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.record(number, wall_ms)));
+                }
+                hanging.check_timeout(now_ms);
+            }
+        }
+    }
+
+    /// Takes in how records ended.
+    ///
+    /// # Errors
+    /// Why the first one that failed did.
+    pub fn collect_deliveries(&mut self) -> Result<(), DeliveryError> {
+        let producer = match &mut self.sender {
+            JobProducer::Plain(producer) => producer,
+            JobProducer::Hanging(hanging) => {
+                if let Some(partitions) = hanging.written()? {
+                    self.written = ProduceSummary { count: self.sent, partitions };
+                }
+                return Ok(());
+            }
+        };
+        for delivery in producer.take_deliveries() {
+            let offset = delivery.outcome?;
+            self.written.count += 1;
+            if let Some(partition) = delivery.partition {
+                let entry = self.written.partitions.entry(partition).or_insert((0, -1));
+                *entry = (entry.0 + 1, entry.1.max(offset));
+            }
+        }
+        Ok(())
+    }
+
+    /// What was written, once all of it is.
+    pub fn written(&self) -> Option<&ProduceSummary> {
+        let is_written = match &self.sender {
+            JobProducer::Plain(producer) => producer.pending_count() == 0,
+            JobProducer::Hanging(_) => self.written.count == self.job.count,
+        };
+        (self.sent == self.job.count && is_written).then_some(&self.written)
+    }
+}
+
+impl OneShotProducer {
+    fn client(&mut self) -> &mut dyn Client {
+        match &mut self.sender {
+            JobProducer::Plain(producer) => &mut **producer,
+            JobProducer::Hanging(hanging) => &mut hanging.producer,
+        }
+    }
+}
+
+impl Client for OneShotProducer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        self.client().poll(now_ms)
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        self.client().on_result(now_ms, call, result);
+    }
+}
+
+/// Where records went: how many to each partition, and the last offset there (−1 if the broker returned none).
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ProduceSummary {
+    count: u64,
+    partitions: BTreeMap<TopicPartition, (u64, i64)>,
+}
+
+impl ProduceSummary {
+    pub(super) fn to_text(&self, topic: &str) -> String {
+        match (self.count, self.partitions.iter().next()) {
+            (1, Some((partition, (_, offset)))) if *offset >= 0 => {
+                format!("Sent 1 record to {partition} at offset {offset}")
+            }
+            (1, Some((partition, _))) => format!("Sent 1 record to {partition}"),
+            (count, _) => format!("Sent {count} records to {} of {topic}", format_partitions(self.partitions.len())),
+        }
+    }
+
+    pub fn to_reply(&self, topic: &str) -> Reply {
+        let entry = |(partition, (count, last)): (&TopicPartition, &(u64, i64))| {
+            let last = (*last >= 0).then_some(*last);
+            json!({"topic": partition.topic, "partition": partition.partition, "records": count, "last_offset": last})
+        };
+        let partitions: Vec<Value> = self.partitions.iter().map(entry).collect();
+        Reply::with_data(self.to_text(topic), json!({ "records": self.count, "partitions": partitions }))
+    }
+}
+
+fn format_partitions(count: usize) -> String {
+    format!("{count} partition{}", if count == 1 { "" } else { "s" })
+}
+
+/// Writes records and waits for each one's end.
+///
+/// # Errors
+/// Why the first one that failed did.
+pub(super) async fn write(access: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
+    let is_acks_none = job.acks == Acks::None;
+    let mut driver = ClientDriver::open(OneShotProducer::new(job), access);
+    loop {
+        let now_ms = driver.now_ms();
+        driver.client.fill(now_ms, wall_ms());
+        driver.step(POLL_TIMEOUT).await;
+        driver.client.collect_deliveries().map_err(|reason| match driver.last_failure() {
+            Some(failure) => format!("{reason} ({failure})"),
+            None => reason.to_string(),
+        })?;
+        if let Some(written) = driver.client.written().cloned() {
+            if is_acks_none {
+                driver.finish().await;
+            }
+            return Ok(written);
+        }
+    }
+}
+
+/// How long a member without partitions waits for some.
+const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Where a reader begins, at a wall time in milliseconds.
+pub fn start_position(from: ReadFrom, wall_ms: i64) -> StartOffset {
+    match from {
+        ReadFrom::Earliest => StartOffset::Earliest,
+        ReadFrom::Latest => StartOffset::Latest,
+        ReadFrom::Offset(offset) => StartOffset::Offset(offset),
+        ReadFrom::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
+        ReadFrom::Ago(ago) => StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)),
+        ReadFrom::Timestamp(moment) => StartOffset::Timestamp(moment),
+    }
+}
+
+/// Reads what a command asks for.
+///
+/// # Errors
+/// A permanent error, or that nothing could be read in time.
+pub(super) async fn read(
+    access: ConnectionConfig,
+    consume: ConsumeOptions,
+    schemas: Option<Arc<SchemaCache>>,
+) -> Result<Vec<DisplayRecord>, String> {
+    let options = ConsumerOptions {
+        start: start_position(consume.from, wall_ms()),
+        partitions: consume.partition.clone(),
+        read_committed: consume.read_committed,
+        rack: consume.rack.clone(),
+        ..ConsumerOptions::default()
+    };
+    let reader = AnyConsumer::new(&consume, options, new_member_id);
+    let mut driver = ClientDriver::open(OneShotConsumer::new(reader, consume, Instant::ZERO), access);
+    while !driver.client.is_done() {
+        let now = Instant::from_millis(driver.now_ms());
+        driver.step(driver.client.next_at().since(now).min(POLL_TIMEOUT)).await;
+        let failure = driver.last_failure().map(str::to_owned);
+        let now = Instant::from_millis(driver.now_ms());
+        driver.client.collect_records(now, failure.as_deref());
+    }
+    let outcome = driver.client.outcome().expect("a reader that is done");
+    let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(str::to_owned)?;
+    Ok(decode_records(records, schemas.as_ref()).await)
+}
+
+/// Reads until the requested number of records, the end or a timeout is reached.
+#[derive(Debug, Clone)]
+pub struct OneShotConsumer {
+    reader: AnyConsumer,
+    consume: ConsumeOptions,
+    records: Vec<ConsumerRecord>,
+    /// When something came last.
+    last: Instant,
+    /// Since when it has been a member without partitions.
+    unassigned_since: Option<Instant>,
+    check_at: Instant,
+    outcome: Option<Result<(), String>>,
+}
+
+impl OneShotConsumer {
+    /// A reader that has read nothing.
+    pub fn new(reader: AnyConsumer, consume: ConsumeOptions, now: Instant) -> OneShotConsumer {
+        OneShotConsumer {
+            reader,
+            consume,
+            records: Vec::new(),
+            last: now,
+            unassigned_since: None,
+            check_at: now,
+            outcome: None,
+        }
+    }
+
+    /// What it has read, or why it could not, once it is done.
+    pub fn outcome(&self) -> Option<Result<&[ConsumerRecord], &str>> {
+        match self.outcome.as_ref()? {
+            Ok(()) => Some(Ok(&self.records)),
+            Err(reason) => Some(Err(reason)),
+        }
+    }
+
+    /// Whether it has ended, and left its group if it was in one.
+    pub fn is_done(&self) -> bool {
+        self.outcome.is_some() && self.reader.has_left()
+    }
+
+    /// When it has to be polled next.
+    pub fn next_at(&self) -> Instant {
+        self.check_at
+    }
+
+    /// Takes in new records. `failure`: why a connection has failed, if that is known.
+    pub fn collect_records(&mut self, now: Instant, failure: Option<&str>) {
+        self.check_at = now.plus_millis(CHECK_INTERVAL_MS);
+        if self.outcome.is_some() {
+            return;
+        }
+        let max = usize::try_from(self.consume.max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
+        let more = self.reader.take_records(max - self.records.len());
+        if !more.is_empty() {
+            self.last = now;
+        }
+        self.records.extend(more);
+        self.reader.mark_processed();
+        let silence = now.since(self.last);
+        // Finding the coordinator may have taken long: only then it is a member, and waits for partitions.
+        self.unassigned_since = self.reader.has_empty_assignment().then(|| self.unassigned_since.unwrap_or(now));
+        let has_nothing_long = self.unassigned_since.is_some_and(|since| now.since(since) > NO_ASSIGNMENT_TIMEOUT);
+        let is_idle = has_nothing_long && !self.consume.follow;
+        let is_at_end = !self.consume.follow && self.reader.is_at_end();
+        self.outcome = match self.reader.take_errors().into_iter().next() {
+            Some(error) => Some(Err(error)),
+            None if self.records.len() >= max || is_at_end || is_idle => Some(Ok(())),
+            None if silence > super::COMMAND_TIMEOUT && self.records.is_empty() && !self.consume.follow => {
+                let reason = self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));
+                Some(Err(reason.unwrap_or_else(|| "no leader answers".to_owned())))
+            }
+            None if silence > super::COMMAND_TIMEOUT => Some(Ok(())),
+            None => None,
+        };
+        if self.outcome.is_some() {
+            self.reader.leave(now.as_millis());
+            self.check_at = now.plus_millis(1);
+        }
+    }
+}
+
+impl Client for OneShotConsumer {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        self.reader.poll(now_ms)
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        self.reader.on_result(now_ms, call, result);
+    }
+}
+
+/// Bytes as people can read them: UTF-8, and what is none as `\xNN`.
+fn escape_bytes(bytes: &Bytes) -> String {
+    let mut escape_bytes = String::new();
+    for chunk in bytes.utf8_chunks() {
+        escape_bytes.push_str(chunk.valid());
+        for byte in chunk.invalid() {
+            write!(escape_bytes, "\\x{byte:02x}").expect("a string takes everything");
+        }
+    }
+    escape_bytes
+}
+
+/// A record as the console shows it.
+pub fn to_tail_record(read: &ConsumerRecord) -> DisplayRecord {
+    let header =
+        |(name, value): &(String, Option<Bytes>)| (name.clone(), value.as_ref().map(escape_bytes).unwrap_or_default());
+    DisplayRecord {
+        partition: read.partition.partition,
+        offset: read.record.offset,
+        timestamp_ms: read.record.timestamp,
+        key: read.record.key.as_ref().map(escape_bytes),
+        value: read.record.value.as_ref().map(escape_bytes),
+        headers: read.record.headers.iter().map(header).collect(),
+        leader_epoch: read.leader_epoch,
+        is_binary: [&read.record.key, &read.record.value]
+            .into_iter()
+            .flatten()
+            .any(|bytes| std::str::from_utf8(bytes).is_err()),
+    }
+}
+
+/// The same, with keys and values decoded by their schemas.
+pub(super) async fn decode_records(
+    records: Vec<ConsumerRecord>,
+    schemas: Option<&Arc<SchemaCache>>,
+) -> Vec<DisplayRecord> {
+    let Some(schemas) = schemas.cloned() else { return records.iter().map(to_tail_record).collect() };
+    let translate = move |mut record: ConsumerRecord| {
+        let is_translated = schemas.decode_record(&mut record);
+        let record = to_tail_record(&record);
+        // The decoded text is not what would have to be written.
+        DisplayRecord { is_binary: record.is_binary || is_translated, ..record }
+    };
+    // A registry may have to be asked, which would block other tasks here.
+    let all = tokio::task::spawn_blocking(move || records.into_iter().map(translate).collect()).await;
+    all.unwrap_or_default()
+}
+
+/// A topic's records as an answer: a line each.
+pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
+    let line = |record: &DisplayRecord| {
+        let key = record.key.as_ref().map(|key| format!("{key}  ")).unwrap_or_default();
+        let value = record.value.as_deref().unwrap_or("(tombstone)");
+        format!("{topic}-{}@{} {key}{value}", record.partition, record.offset)
+    };
+    let value = |record: &DisplayRecord| {
+        let headers: Vec<Value> =
+            record.headers.iter().map(|(name, value)| json!({"key": name, "value": value})).collect();
+        json!({
+            "partition": record.partition,
+            "offset": record.offset,
+            "timestamp": record.timestamp_ms,
+            "key": record.key,
+            "value": record.value,
+            "headers": headers,
+        })
+    };
+    let escape_bytes = if records.is_empty() {
+        "no records".to_owned()
+    } else {
+        records.iter().map(line).collect::<Vec<_>>().join("\n")
+    };
+    Reply::with_data(escape_bytes, Value::Array(records.iter().map(value).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_protocol::messages::{self, find_coordinator_response::Coordinator};
+    use kafka_protocol::protocol::StrBytes;
+    use kafkarium_command::{Command, ConsumeCommand, ProduceCommand, parse_line};
+    use kafkarium_protocol::codec::{Request, Response};
+    use kafkarium_protocol::consumer_protocol::encode_assignment;
+    use kafkarium_protocol::records::Record;
+
+    fn produce(line: &str) -> ProduceOptions {
+        match parse_line(line).expect("a line of the language") {
+            Command::Produce(ProduceCommand::Records(produce)) => produce,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn a_command_fills_numbers_in_and_pads_to_a_size() {
+        let record = generate_record(&produce("produce orders --key user-%n --value %n:%n --header a=b"), 7, 5);
+        assert_eq!(record.key.as_deref(), Some(&b"user-7"[..]));
+        assert_eq!(record.value.as_deref(), Some(&b"7:7"[..]));
+        assert_eq!(record.headers, [("a".to_owned(), Some(Bytes::from_static(b"b")))]);
+        let sized = generate_record(&produce("produce orders --size 1KiB --partition 2"), 1, 5);
+        assert_eq!(generate_record(&produce("produce orders --key a --tombstone"), 1, 5).value, None);
+        assert_eq!((sized.value.map(|value| value.len()), sized.partition), (Some(1_024), Some(2)));
+    }
+
+    #[test]
+    fn a_draft_keeps_a_tombstone_and_an_empty_key_apart_from_none() {
+        let draft = ProduceDraft { topic: "t".into(), key: Some(String::new()), count: 0, ..ProduceDraft::default() };
+        let job = ProduceJob::from_draft(&draft);
+        let record = job.record(1, 5);
+        assert_eq!((job.count, record.key, record.value), (1, Some(Bytes::new()), None));
+    }
+
+    #[test]
+    fn bytes_that_are_no_text_are_shown_and_nothing_is_swallowed() {
+        assert_eq!(escape_bytes(&Bytes::from_static(b"a\xffb\xc3\xa9\x80")), "a\\xffb\u{e9}\\x80");
+        let record = Record { offset: 3, timestamp: 9, key: None, value: None, headers: vec![("h".to_owned(), None)] };
+        let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
+        let Reply::Done { text: escape_bytes, data } = records_reply("t", &[to_tail_record(&read)]) else {
+            panic!("records were read")
+        };
+        assert_eq!(escape_bytes, "t-1@3 (tombstone)");
+        assert_eq!(data[0]["value"], Value::Null);
+    }
+
+    /// The responses of a coordinator on broker 1 to a member without partitions.
+    fn coordinator_response(request: &Request) -> Option<Response> {
+        let escape_bytes = StrBytes::from_static_str;
+        Some(match request {
+            Request::FindCoordinator(_) => {
+                let found = Coordinator::default().with_key(escape_bytes("mail")).with_node_id(messages::BrokerId(1));
+                let found = found.with_host(escape_bytes("localhost")).with_port(9_092);
+                messages::FindCoordinatorResponse::default().with_coordinators(vec![found]).into()
+            }
+            Request::JoinGroup(_) => {
+                let joined =
+                    messages::JoinGroupResponse::default().with_generation_id(4).with_member_id(escape_bytes("m-1"));
+                joined.with_protocol_name(Some(escape_bytes("range"))).with_leader(escape_bytes("another")).into()
+            }
+            Request::SyncGroup(_) => {
+                let nothing = encode_assignment(&Vec::new());
+                messages::SyncGroupResponse::default().with_assignment(nothing).into()
+            }
+            _ => return None,
+        })
+    }
+
+    /// When a member ends, and how, if each request is answered from a moment in milliseconds on.
+    fn run_until_done(responds_from_ms: impl Fn(&Request) -> u64) -> (u64, Result<usize, String>) {
+        let line = parse_line("consume orders --group mail --max 1").expect("a line of the language");
+        let Command::Consume(ConsumeCommand::Records(consume)) = line else { panic!("{line:?}") };
+        let consumer = AnyConsumer::new(&consume, ConsumerOptions::default(), || "m-1".to_owned());
+        let mut reader = OneShotConsumer::new(consumer, consume, Instant::ZERO);
+        let mut pending = Vec::new();
+        for now_ms in (0..60_000).step_by(100) {
+            pending.extend(reader.poll(now_ms).requests);
+            for call in std::mem::take(&mut pending) {
+                match coordinator_response(&call.request) {
+                    Some(response) if now_ms >= responds_from_ms(&call.request) => {
+                        reader.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
+                    }
+                    _ => pending.push(call),
+                }
+            }
+            reader.collect_records(Instant::from_millis(now_ms), None);
+            if let Some(outcome) = reader.outcome() {
+                return (now_ms, outcome.map(<[ConsumerRecord]>::len).map_err(str::to_owned));
+            }
+        }
+        panic!("it waits for ever")
+    }
+
+    #[test]
+    fn a_member_waits_for_its_assignment_however_long_joining_took() {
+        let (at_ms, outcome) = run_until_done(|_| 9_000);
+        assert_eq!(outcome, Ok(0), "the others have everything");
+        assert!((14_000..15_000).contains(&at_ms), "another coordinator took over after nine seconds: {at_ms}");
+        let (at_ms, outcome) =
+            run_until_done(|request| if matches!(request, Request::SyncGroup(_)) { 20_000 } else { 0 });
+        assert_eq!(outcome, Ok(0));
+        assert!((25_000..26_000).contains(&at_ms), "its share was told after twenty seconds: {at_ms}");
+        let (_, outcome) =
+            run_until_done(|request| if matches!(request, Request::JoinGroup(_)) { u64::MAX } else { 0 });
+        assert_eq!(outcome, Err("mail still waits for its other members (REBALANCE_IN_PROGRESS)".to_owned()));
+    }
+
+    #[test]
+    fn the_summary_names_the_count_and_the_partitions() {
+        let mut written = ProduceSummary { count: 1, ..ProduceSummary::default() };
+        written.partitions.insert(TopicPartition::new("orders", 3), (1, 12));
+        assert_eq!(written.to_text("orders"), "Sent 1 record to orders-3 at offset 12");
+        written.partitions.insert(TopicPartition::new("orders", 4), (9, -1));
+        written.count = 10;
+        assert_eq!(written.to_text("orders"), "Sent 10 records to 2 partitions of orders");
+    }
+}

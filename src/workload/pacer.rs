@@ -1,0 +1,106 @@
+//! Computes how many records are due: a steady rate on the cluster's clock.
+//!
+//! Invariants: the average is exactly the rate, for steps of any length. There is no burst after a pause.
+//!
+//! Not here: clocks.
+
+use std::time::Duration;
+
+/// The most missed time that is made up for: earlier records are not sent later.
+const CATCH_UP_MAX: Duration = Duration::from_millis(500);
+
+/// The speed of cluster time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClockSpeed {
+    /// Thousandths; 0 while it is paused.
+    pub permille: u32,
+}
+
+impl Default for ClockSpeed {
+    fn default() -> ClockSpeed {
+        ClockSpeed { permille: 1_000 }
+    }
+}
+
+/// Computes how many records are due at a constant rate.
+#[derive(Debug, Clone)]
+pub struct RatePacer {
+    /// Cluster time from one record to the next.
+    interval: Duration,
+    /// Cluster time that has passed since the last record.
+    passed: Duration,
+}
+
+impl RatePacer {
+    /// A record each `interval`, the first at once.
+    pub fn new(interval: Duration) -> RatePacer {
+        let interval = interval.max(Duration::from_nanos(1));
+        RatePacer { interval, passed: interval }
+    }
+
+    /// How many records are due after this much more real time.
+    pub fn take_due(&mut self, elapsed: Duration, speed: ClockSpeed) -> u64 {
+        self.passed += elapsed.min(CATCH_UP_MAX) * speed.permille / 1_000;
+        let due = self.passed.as_nanos() / self.interval.as_nanos();
+        let due = u64::try_from(due).unwrap_or(u64::MAX);
+        let left = self.passed.as_nanos() % self.interval.as_nanos();
+        self.passed = Duration::from_nanos(u64::try_from(left).expect("less than an interval"));
+        due
+    }
+
+    /// How long to wait: until the next record of a slow load, or `tick` for a fast one, so that its records go in
+    /// batches.
+    pub fn next_delay(&self, tick: Duration, speed: ClockSpeed) -> Duration {
+        let left = self.interval.saturating_sub(self.passed);
+        // In real time; a paused clock is checked again after a tick.
+        let real = left.checked_mul(1_000).map_or(left, |left| left / speed.permille.max(1));
+        if speed.permille == 0 { tick } else { real.clamp(tick.min(self.interval), tick.max(Duration::from_secs(1))) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn over_time_it_is_exactly_the_rate_whatever_the_steps() {
+        let mut pacer = RatePacer::new(Duration::from_millis(7));
+        let steps = [1, 13, 40, 2, 99, 7];
+        let sent: u64 = steps
+            .iter()
+            .cycle()
+            .take(600)
+            .map(|step| pacer.take_due(Duration::from_millis(*step), ClockSpeed::default()))
+            .sum();
+        let passed: u64 = steps.iter().sum::<u64>() * 100;
+        assert_eq!(sent, passed / 7 + 1, "the first one is due at once");
+    }
+
+    #[test]
+    fn slowed_time_sends_less_and_paused_time_nothing() {
+        let mut pacer = RatePacer::new(Duration::from_millis(10));
+        assert_eq!(pacer.take_due(Duration::from_millis(400), ClockSpeed { permille: 100 }), 5);
+        assert_eq!(pacer.take_due(Duration::from_millis(400), ClockSpeed { permille: 0 }), 0);
+        assert_eq!(
+            pacer.next_delay(Duration::from_millis(100), ClockSpeed { permille: 0 }),
+            Duration::from_millis(100)
+        );
+    }
+
+    #[test]
+    fn a_machine_that_slept_causes_no_burst() {
+        let mut pacer = RatePacer::new(Duration::from_millis(1));
+        assert!(pacer.take_due(Duration::from_secs(3_600), ClockSpeed::default()) <= 501);
+    }
+
+    #[test]
+    fn slow_loads_wait_for_their_next_record_and_fast_ones_for_a_tick() {
+        let tick = Duration::from_millis(100);
+        let mut slow = RatePacer::new(Duration::from_millis(400));
+        slow.take_due(Duration::ZERO, ClockSpeed::default());
+        assert_eq!(slow.next_delay(tick, ClockSpeed::default()), Duration::from_millis(400));
+        let mut fast = RatePacer::new(Duration::from_millis(5));
+        fast.take_due(Duration::ZERO, ClockSpeed::default());
+        assert!(fast.next_delay(tick, ClockSpeed::default()) <= tick);
+    }
+}

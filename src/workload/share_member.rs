@@ -1,0 +1,122 @@
+//! A member of a share group that reads for `consume`: it processes records one after the other, and acknowledges each.
+//!
+//! Invariants: it requests more records only after it has processed those that it has, as Kafka's consumer does. A new kind of acknowledgement applies to the
+//! records that follow.
+//!
+//! Deliberately not here: the protocol (`client/share`), and how fast it processes (`consumers`).
+
+use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_client::share::{AckOutcome, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions};
+use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_command::{Acknowledgement, ConsumeOptions};
+
+/// About how many records it gets at once (`max.poll.records`).
+const MAX_RECORDS: i32 = 500;
+/// A request without a response has failed after this long, in milliseconds (`request.timeout.ms`).
+const REQUEST_TIMEOUT_MS: u64 = 30_000;
+
+/// A member of a share group that processes records in order and acknowledges each.
+#[derive(Debug, Clone)]
+pub struct ShareMember {
+    consumer: ShareConsumer,
+    ack_type: AcknowledgeType,
+    /// What it was handed and has not acknowledged.
+    taken: Vec<AcquiredRange>,
+    /// Some acknowledgement was not confirmed.
+    has_unconfirmed: bool,
+}
+
+impl ShareMember {
+    /// The member that a command wants.
+    pub fn new(command: &ConsumeOptions, group: &str, member: String, max_wait_ms: u32) -> ShareMember {
+        let options = ShareConsumerOptions {
+            group: group.to_owned(),
+            member,
+            topics: vec![command.topic.clone()],
+            max_wait_ms,
+            request_timeout_ms: REQUEST_TIMEOUT_MS,
+            max_records: MAX_RECORDS,
+            keeps_records: true,
+        };
+        let consumer = ShareConsumer::new(options, 0);
+        ShareMember { consumer, ack_type: AcknowledgeType::Accept, taken: Vec::new(), has_unconfirmed: false }
+    }
+
+    /// How it acknowledges records from now on.
+    pub fn set_acknowledgement(&mut self, with: Acknowledgement) {
+        self.ack_type = match with {
+            Acknowledgement::Accept => AcknowledgeType::Accept,
+            Acknowledgement::Release => AcknowledgeType::Release,
+            Acknowledgement::Reject => AcknowledgeType::Reject,
+        };
+    }
+
+    /// Sets how many records it processes per second, and requests at once; `None`: no limit.
+    pub fn set_rate(&mut self, records_per_s: Option<u32>) {
+        let most = records_per_s.and_then(|records| i32::try_from(records).ok());
+        self.consumer.set_max_records(most.unwrap_or(MAX_RECORDS).clamp(1, MAX_RECORDS));
+    }
+
+    /// At most `limit` records, the oldest first.
+    pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
+        let mut records = Vec::new();
+        let mut held: Vec<AcquiredRange> = self.consumer.unacknowledged().to_vec();
+        held.sort_by(|left, right| {
+            (left.requested_ms, &left.partition, left.first).cmp(&(right.requested_ms, &right.partition, right.first))
+        });
+        for range in held {
+            let left = i64::try_from(limit - records.len()).unwrap_or(i64::MAX);
+            if left == 0 {
+                break;
+            }
+            let last = range.last.min(range.first.saturating_add(left - 1));
+            let part = AcquiredRange { last, ..range };
+            records.extend(self.consumer.take_records(&part));
+            self.taken.push(part);
+        }
+        records
+    }
+
+    /// Acknowledges the last records that were taken.
+    pub fn mark_processed(&mut self) {
+        for range in std::mem::take(&mut self.taken) {
+            self.consumer.acknowledge(&range, self.ack_type);
+        }
+        let is_unconfirmed = |outcome: AckOutcome| outcome != AckOutcome::Stored;
+        self.has_unconfirmed |= self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
+        // What it was given is in what it holds.
+        self.consumer.take_acquired();
+    }
+
+    /// Whether every acknowledgement was confirmed.
+    pub fn is_confirmed(&self) -> bool {
+        !self.has_unconfirmed
+    }
+
+    /// The protocol's machine.
+    pub fn consumer(&self) -> &ShareConsumer {
+        &self.consumer
+    }
+
+    /// Permanent errors since the last call.
+    pub fn take_errors(&mut self) -> Vec<String> {
+        self.consumer.take_errors()
+    }
+
+    /// Acknowledges what was processed, gives back the rest, and leaves its group.
+    pub fn leave(&mut self) {
+        self.consumer.leave();
+    }
+}
+
+impl Client for ShareMember {
+    fn poll(&mut self, now_ms: u64) -> Output {
+        let has_records = !self.consumer.unacknowledged().is_empty();
+        self.consumer.set_full(has_records);
+        self.consumer.poll(now_ms)
+    }
+
+    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+        self.consumer.on_result(now_ms, call, result);
+    }
+}

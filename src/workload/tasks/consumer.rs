@@ -1,0 +1,140 @@
+//! The task for a group member until it leaves: for `consume --name`, and for the demo workload.
+//!
+//! Invariants: a paused member does nothing, like a suspended process. A member that is stopped leaves its group, also
+//! when its handle is dropped.
+//!
+//! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
+
+use crate::consumers::PacedConsumer;
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_command::Acknowledgement;
+use kafkarium_command::values::Rate;
+use kafkarium_engine::time::Instant;
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// The state that commands have requested of a consumer.
+#[derive(Debug, Clone, Copy, Default)]
+struct ConsumerControl {
+    should_leave: bool,
+    is_paused: bool,
+    rate: Option<Rate>,
+    acknowledgement: Option<Acknowledgement>,
+}
+
+/// The task of a background consumer in a group.
+#[derive(Debug)]
+pub(crate) struct ConsumerTask {
+    task: JoinHandle<()>,
+    control: watch::Sender<ConsumerControl>,
+    group: String,
+    is_share_member: bool,
+    generation: watch::Receiver<Option<i32>>,
+}
+
+impl Drop for ConsumerTask {
+    fn drop(&mut self) {
+        // A member that leaves ends by itself, after it has notified its group.
+        if !self.control.borrow().should_leave {
+            self.task.abort();
+        }
+    }
+}
+
+impl ConsumerTask {
+    /// Starts to read, at full speed or with a limit.
+    pub(super) fn spawn(
+        runtime: &Handle,
+        access: ConnectionConfig,
+        reader: PacedConsumer,
+        rate: Option<Rate>,
+    ) -> ConsumerTask {
+        let (control, control_receiver) = watch::channel(ConsumerControl { rate, ..ConsumerControl::default() });
+        let (generation_sender, generation) = watch::channel(None);
+        let (group, is_share_member) = (reader.group.clone(), reader.is_share_member());
+        ConsumerTask {
+            task: runtime.spawn(run_consumer(access, reader, control_receiver, generation_sender)),
+            control,
+            group,
+            is_share_member,
+            generation,
+        }
+    }
+
+    /// Its group, and the generation of it that it is in.
+    pub(crate) fn generation(&self) -> Option<(&str, i32)> {
+        Some((&self.group, (*self.generation.borrow()).filter(|_| self.is_running())?))
+    }
+
+    /// Whether it is in its group, or on the way into it or out of it.
+    pub(super) fn is_running(&self) -> bool {
+        !self.task.is_finished() && !self.control.borrow().should_leave
+    }
+
+    pub(crate) fn leave(&self) {
+        self.control.send_modify(|control| (control.should_leave, control.is_paused) = (true, false));
+    }
+
+    pub(super) fn pause(&self) {
+        self.control.send_modify(|control| control.is_paused = true);
+    }
+
+    pub(super) fn resume(&self) {
+        self.control.send_modify(|control| (control.is_paused, control.rate) = (false, None));
+    }
+
+    pub(super) fn set_rate(&self, rate: Rate) {
+        self.control.send_modify(|control| control.rate = Some(rate));
+    }
+
+    /// False if it is in no share group.
+    pub(super) fn set_acknowledgement(&self, with: Acknowledgement) -> bool {
+        self.control.send_modify(|control| control.acknowledgement = Some(with));
+        self.is_share_member
+    }
+}
+
+async fn run_consumer(
+    access: ConnectionConfig,
+    reader: PacedConsumer,
+    mut control_receiver: watch::Receiver<ConsumerControl>,
+    generation: watch::Sender<Option<i32>>,
+) {
+    let access = ConnectionConfig { client_id: reader.name.clone(), ..access };
+    let mut driver = ClientDriver::open(reader, access);
+    let mut rate = None;
+    while !driver.client.is_done() {
+        let control = *control_receiver.borrow_and_update();
+        if control.is_paused {
+            if control_receiver.changed().await.is_err() {
+                return;
+            }
+            continue;
+        }
+        let now = Instant::from_millis(driver.now_ms());
+        if control.should_leave && driver.client.is_running() {
+            driver.client.leave(now);
+        }
+        if control.rate != rate {
+            rate = control.rate;
+            driver.client.set_rate(rate, now);
+        }
+        if let Some(with) = control.acknowledgement {
+            driver.client.set_acknowledgement(with);
+        }
+        let is_leaving = !driver.client.is_running();
+        tokio::select! {
+            () = driver.step(POLL_TIMEOUT) => {}
+            changed = control_receiver.changed(), if !is_leaving => if changed.is_err() { return },
+        }
+        let now = Instant::from_millis(driver.now_ms());
+        driver.client.process(now, &mut |_| {});
+        generation.send_replace(driver.client.generation());
+    }
+}

@@ -1,0 +1,36 @@
+//! The task for the consumer of a load.
+//!
+//! It is in no group, because group members can be paused, slowed down and killed, and the ledger has to find every
+//! record.
+
+use crate::consumers::LedgerConsumer;
+use crate::{WorkloadShared, lock};
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_client::consumer::StartOffset;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// Reads partitions without end; `ready` becomes true once it has a position in each.
+pub(super) async fn run_ledger_consumer(
+    shared: Arc<WorkloadShared>,
+    topics: Vec<String>,
+    partitions: Vec<i32>,
+    start: StartOffset,
+    client_id: String,
+    ready: watch::Sender<bool>,
+) {
+    let consumer = LedgerConsumer::new(topics, partitions, start, client_id.clone());
+    let mut driver = ClientDriver::open(consumer, shared.access(&client_id));
+    loop {
+        driver.step(POLL_TIMEOUT).await;
+        let clock_ms = *lock(&shared.clock_ms);
+        driver.client.report_records(clock_ms, &mut lock(&shared.ledger), &mut |_| {});
+        if !*ready.borrow() && driver.client.is_ready() {
+            ready.send_replace(true);
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! A background producer on sockets: the task for a [`LoadProducer`], and the consumer of its records.
+//!
+//! Not here: which records are written when (`load`), and the ledger (`ledger`).
+
+use super::consumer::ConsumerTask;
+use super::ledger_consumer::run_ledger_consumer;
+use crate::consumers::PacedConsumer;
+use crate::load::{LoadProducer, LoadStatus};
+use crate::source::RecordSource;
+use crate::{DEMO, WorkloadShared, demo, lock};
+use kafkarium_admin::net::ClientDriver;
+use kafkarium_admin::wall_ms;
+use kafkarium_client::RequestTarget;
+use kafkarium_client::admin::AdminCall;
+use kafkarium_client::consumer::StartOffset;
+use kafkarium_client::metadata::MetadataCache;
+use kafkarium_command::ProduceOptions;
+use kafkarium_engine::time::Instant;
+use kafkarium_observer::ledger::LoadId;
+use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::error::ErrorCode;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+
+/// Records of this much time go in one batch.
+const TICK: Duration = Duration::from_millis(100);
+/// How long one poll may wait.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a load's reader continues after the load.
+const READER_LINGER: Duration = Duration::from_secs(1);
+/// Pause before something is asked again.
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
+
+/// A load that runs, or has run.
+#[derive(Debug)]
+pub(crate) struct LoadTask {
+    task: JoinHandle<()>,
+    stop: watch::Sender<bool>,
+    status: Arc<Mutex<LoadStatus>>,
+    topics: Vec<String>,
+}
+
+impl Drop for LoadTask {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl LoadTask {
+    pub(crate) fn spawn_demo(runtime: &Handle, shared: Arc<WorkloadShared>, id: LoadId) -> LoadTask {
+        LoadTask::spawn(runtime, shared, id, RecordSource::Demo, DEMO)
+    }
+
+    pub(crate) fn spawn_command(
+        runtime: &Handle,
+        shared: Arc<WorkloadShared>,
+        id: LoadId,
+        produce: ProduceOptions,
+    ) -> LoadTask {
+        let name = produce.load_name().to_owned();
+        LoadTask::spawn(runtime, shared, id, RecordSource::Command(Box::new(produce)), &name)
+    }
+
+    fn spawn(runtime: &Handle, shared: Arc<WorkloadShared>, id: LoadId, source: RecordSource, name: &str) -> LoadTask {
+        let (stop, stopped) = watch::channel(false);
+        let status = Arc::new(Mutex::new(LoadStatus { is_running: true, ..LoadStatus::default() }));
+        lock(&shared.ledger).start_load(id, source.acks());
+        let topics = source.topics();
+        let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
+        let run =
+            LoadRunner { shared, source, status: Arc::clone(&status), stopped, client_id: load.client_id.clone() };
+        let task = runtime.spawn(run.run(load));
+        LoadTask { task, stop, status, topics }
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        lock(&self.status).is_running && !*self.stop.borrow()
+    }
+
+    pub(crate) fn stop(&self) {
+        self.stop.send_replace(true);
+    }
+
+    /// Whether it writes to a topic and to no other.
+    pub(crate) fn writes_to(&self, topic: &str) -> bool {
+        self.topics.iter().all(|own| own == topic)
+    }
+
+    /// Ends it at once: what is under way is not waited for.
+    pub(crate) fn abort(&self) {
+        self.stop.send_replace(true);
+        self.task.abort();
+    }
+
+    pub(crate) fn status(&self) -> LoadStatus {
+        LoadStatus { is_running: self.is_running(), ..*lock(&self.status) }
+    }
+}
+
+/// The state of a load's task.
+struct LoadRunner {
+    shared: Arc<WorkloadShared>,
+    source: RecordSource,
+    status: Arc<Mutex<LoadStatus>>,
+    stopped: watch::Receiver<bool>,
+    client_id: String,
+}
+
+/// A task that is aborted when this is dropped.
+struct AbortOnDrop(JoinHandle<()>);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl LoadRunner {
+    async fn run(mut self, load: LoadProducer) {
+        let mut stopped = self.stopped.clone();
+        let prepared = tokio::select! {
+            start = self.prepare_topics() => Some(start),
+            _ = stopped.wait_for(|stopped| *stopped) => None,
+        };
+        let Some(start) = prepared else { return };
+        let (follower, ready) = self.start_ledger_consumer(start);
+        self.start_demo_readers(start);
+        self.write(load, &ready).await;
+        lock(&self.status).is_running = false;
+        tokio::time::sleep(READER_LINGER).await;
+        drop(follower);
+    }
+
+    /// Creates the topics. Returns where readers have to start to miss no record of this load.
+    async fn prepare_topics(&mut self) -> StartOffset {
+        let topics = self.source.topics();
+        let are_there = loop {
+            match self.send_request(MetadataCache::request(Some(&topics), false)).await {
+                Some(Response::Metadata(response)) => {
+                    break response.topics.iter().all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
+                }
+                _ => tokio::time::sleep(RETRY_BACKOFF).await,
+            }
+        };
+        if matches!(self.source, RecordSource::Demo) {
+            loop {
+                let result = self.send_request(demo::create_topics_request()).await;
+                let Some(Response::CreateTopics(response)) = result else { continue };
+                let is_there =
+                    |code| matches!(ErrorCode::from_code(code), ErrorCode::None | ErrorCode::TopicAlreadyExists);
+                if response.topics.iter().all(|topic| is_there(topic.error_code)) {
+                    break;
+                }
+                // Brokers may still be registering, or the controller is being elected.
+                tokio::time::sleep(RETRY_BACKOFF).await;
+            }
+        }
+        // Existing records are not ours. In new topics all records are, from the first on.
+        if are_there { StartOffset::Latest } else { StartOffset::Earliest }
+    }
+
+    async fn send_request(&self, request: Request) -> Option<Response> {
+        // If the first broker is down, the next one is asked. This ends with the load.
+        let admin = AdminCall::new(RequestTarget::Any, request, u64::MAX);
+        let mut driver = ClientDriver::open(admin, self.shared.access(&self.client_id));
+        while driver.client.outcome.is_none() {
+            driver.step(Duration::from_secs(1)).await;
+        }
+        let outcome = driver.client.outcome.take()?;
+        if outcome.is_err() {
+            tokio::time::sleep(RETRY_BACKOFF).await;
+        }
+        outcome.ok()
+    }
+
+    /// Starts the reader for the ledger. The receiver becomes true once it has all positions.
+    fn start_ledger_consumer(&self, start: StartOffset) -> (AbortOnDrop, watch::Receiver<bool>) {
+        let (ready_sender, ready) = watch::channel(false);
+        let client_id = format!("{}-reader", self.client_id);
+        let (topics, partitions) = (self.source.topics(), self.source.partitions());
+        let reading = run_ledger_consumer(Arc::clone(&self.shared), topics, partitions, start, client_id, ready_sender);
+        (AbortOnDrop(tokio::spawn(reading)), ready)
+    }
+
+    /// Starts the group that reads the demo. Commands can pause, slow or kill members, as with `consume --name`.
+    fn start_demo_readers(&self, start: StartOffset) {
+        if !matches!(self.source, RecordSource::Demo) {
+            return;
+        }
+        let mut readers = lock(&self.shared.readers);
+        // A stop reaches the load first, and its readers then: none may start after that.
+        if *self.stopped.borrow() {
+            return;
+        }
+        for name in (1..=demo::READERS).map(demo::reader_name) {
+            let consumer = demo::reader(self.shared.session_timeout_ms, start != StartOffset::Latest);
+            let reader = PacedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
+            let access = self.shared.access(&name);
+            readers.insert(name, ConsumerTask::spawn(&Handle::current(), access, reader, None));
+        }
+    }
+
+    /// Writes until it is stopped or its count is reached, and waits for what is under way.
+    async fn write(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
+        let mut driver = ClientDriver::open(load, self.shared.access(&self.client_id));
+        loop {
+            let now = Instant::from_millis(driver.now_ms());
+            if *self.stopped.borrow() {
+                driver.client.stop(now);
+            }
+            let speed = *lock(&self.shared.speed);
+            driver.client.send_due(now, wall_ms(), speed, usize::from(*has_reader.borrow()));
+            if driver.client.is_done(now) {
+                return;
+            }
+            let wait = driver.client.next_at().since(now).min(POLL_TIMEOUT);
+            driver.step(wait).await;
+            let now = Instant::from_millis(driver.now_ms());
+            driver.client.report_deliveries(now, &mut lock(&self.shared.ledger), &mut |_| {});
+            *lock(&self.status) = driver.client.status;
+        }
+    }
+}
