@@ -13,6 +13,7 @@
 //! assert_eq!(kafka.ledger("orders")?.lost, 0);
 //! # Ok::<(), kafkarium::kit::Error>(())
 //! ```
+#![forbid(unsafe_code)]
 // Banned in the pure core, whose modules deny them; everyone else may use clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

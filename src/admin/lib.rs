@@ -5,6 +5,7 @@
 //! during an election of the controller, are retried until the timeout.
 //!
 //! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

@@ -48,7 +48,8 @@ impl DemosArgs {
             (false, output::OutputFormat::Json) => lessons().iter().try_for_each(|lesson| {
                 output::print_json(&json!({
                     "name": lesson.name, "title": lesson.title, "teaches": lesson.teaches, "brokers": lesson.brokers, "live": lesson.is_live,
-                    "level": lesson.level.map(LessonLevel::name), "minutes": kafkarium_lessons::duration_minutes(lesson), "remember": kafkarium_lessons::takeaway(lesson),
+                    "level": lesson.level.map(LessonLevel::name), "minutes": kafkarium_lessons::duration_minutes(lesson),
+                    "remember": kafkarium_lessons::takeaway(lesson),
                 }))
             }),
             (true, output::OutputFormat::Json) => GLOSSARY.iter().try_for_each(|term| {

@@ -2,6 +2,7 @@
 //! time to a machine, and sends the requests that it returns. The same machines run over TCP (`admin/net/mod.rs`) and in the simulator.
 //!
 //! Not here: API versions. A machine uses the newest version without topic ids; the driver converts to a version that both sides support.
+#![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod address_rotation;

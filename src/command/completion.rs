@@ -190,28 +190,7 @@ fn argument_candidates(
             values.push(plain_value(CLIENTS));
             values
         }
-        ("CONDITION", []) => words(&SUBJECTS),
-        ("CONDITION", ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start"]) => {
-            names.partitions(typed)
-        }
-        ("CONDITION", ["state" | "committed"]) => names.groups(typed),
-        ("CONDITION", [count]) if is_group_metric(count) => names.groups(typed),
-        ("CONDITION", ["reads" | "writes"]) => names.topics(typed),
-        ("CONDITION", ["reads" | "writes", _]) => words(&["=", "!="]),
-        ("CONDITION", ["reads" | "writes", _, _]) => names.groups(typed),
-        ("CONDITION", ["committed", _]) => names.partitions(typed),
-        ("CONDITION", ["state", _]) => words(&["=", "!="]),
-        ("CONDITION", ["state", _, _]) => words(&["stable", "rebalancing", "empty"]),
-        ("CONDITION", ["leader" | "isr" | "replicas", _] | ["controller"]) => words(&["=", "!="]),
-        ("CONDITION", ["leader" | "isr" | "replicas", _, _] | ["controller", _]) => {
-            let mut values = names.brokers();
-            values.push(plain_value("none"));
-            values
-        }
-        ("CONDITION", [count, _]) if is_group_metric(count) => words(&COMPARISONS),
-        ("CONDITION", [_] | ["committed", _, _] | ["epoch" | "high-watermark" | "log-end" | "log-start", _]) => {
-            words(&COMPARISONS)
-        }
+        ("CONDITION", _) => condition_candidates(given, typed, names),
         ("MESSAGE", []) => words(&["request", "response"]),
         ("MESSAGE", [_]) => words(&["of"]),
         ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_value(&format!("{key:?}"))).collect(),
@@ -236,6 +215,34 @@ fn argument_candidates(
             words(&["dark", "light", "high-contrast", "mono"])
         }
         _ => argument.get_possible_values().iter().map(|value| plain_value(value.get_name())).collect(),
+    }
+}
+
+/// The next word of a condition.
+fn condition_candidates(given: &[&str], typed: &str, names: &dyn CompletionSource) -> Vec<CompletionValue> {
+    let words = |words: &[&str]| words.iter().map(|word| plain_value(word)).collect::<Vec<_>>();
+    match given {
+        [] => words(&SUBJECTS),
+        ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start"] => {
+            names.partitions(typed)
+        }
+        ["state" | "committed"] => names.groups(typed),
+        [count] if is_group_metric(count) => names.groups(typed),
+        ["reads" | "writes"] => names.topics(typed),
+        ["reads" | "writes", _] => words(&["=", "!="]),
+        ["reads" | "writes", _, _] => names.groups(typed),
+        ["committed", _] => names.partitions(typed),
+        ["state", _] => words(&["=", "!="]),
+        ["state", _, _] => words(&["stable", "rebalancing", "empty"]),
+        ["leader" | "isr" | "replicas", _] | ["controller"] => words(&["=", "!="]),
+        ["leader" | "isr" | "replicas", _, _] | ["controller", _] => {
+            let mut values = names.brokers();
+            values.push(plain_value("none"));
+            values
+        }
+        [count, _] if is_group_metric(count) => words(&COMPARISONS),
+        [_] | ["committed", _, _] | ["epoch" | "high-watermark" | "log-end" | "log-start", _] => words(&COMPARISONS),
+        _ => Vec::new(),
     }
 }
 

@@ -112,17 +112,15 @@ impl fmt::Display for Command {
 
 fn line(command: &Command) -> LineBuilder {
     match command {
-        Command::Stop { who: brokers } => LineBuilder::new("stop").words(brokers),
-        Command::Kill { who: brokers } => LineBuilder::new("kill").words(brokers),
-        Command::Powerloss { who: brokers } => LineBuilder::new("powerloss").words(brokers),
-        Command::Wipe { who: brokers } => LineBuilder::new("wipe").words(brokers),
-        Command::Suspend { who: brokers } => LineBuilder::new("suspend").words(brokers),
-        Command::Resume { who: brokers } => LineBuilder::new("resume").words(brokers),
-        Command::Start { who: brokers } => LineBuilder::new("start").words(brokers),
-        Command::Restart { who: brokers } => LineBuilder::new("restart").words(brokers),
-        Command::Broker(BrokerCommand::Add) => LineBuilder::new("broker add"),
-        Command::Broker(BrokerCommand::Remove { who: brokers }) => LineBuilder::new("broker remove").words(brokers),
-        Command::Broker(BrokerCommand::List) => LineBuilder::new("broker list"),
+        Command::Stop { who } => LineBuilder::new("stop").words(who),
+        Command::Kill { who } => LineBuilder::new("kill").words(who),
+        Command::Powerloss { who } => LineBuilder::new("powerloss").words(who),
+        Command::Wipe { who } => LineBuilder::new("wipe").words(who),
+        Command::Suspend { who } => LineBuilder::new("suspend").words(who),
+        Command::Resume { who } => LineBuilder::new("resume").words(who),
+        Command::Start { who } => LineBuilder::new("start").words(who),
+        Command::Restart { who } => LineBuilder::new("restart").words(who),
+        Command::Broker(command) => broker(command),
         Command::Pause => LineBuilder::new("pause"),
         Command::Run { far } => LineBuilder::new("run").words(far),
         Command::Step { count, back, message } => step(*count, *back, message.as_deref()),
@@ -153,8 +151,8 @@ fn line(command: &Command) -> LineBuilder {
         Command::Topic(command) => topic(command),
         Command::Config(command) => config(command),
         Command::Reassign(command) => reassign(command),
-        Command::Drain { who: brokers, leaders, moving } => {
-            LineBuilder::new("drain").words(brokers).switch("--leaders", *leaders).reassign_options(moving)
+        Command::Drain { who, leaders, moving } => {
+            LineBuilder::new("drain").words(who).switch("--leaders", *leaders).reassign_options(moving)
         }
         Command::Spread { topics, moving } => {
             topics.iter().fold(LineBuilder::new("spread"), |line, topic| line.word(topic)).reassign_options(moving)
@@ -201,6 +199,14 @@ fn rewind(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool
         |by| LineBuilder::new("rewind").word(&values::duration_argument(by)),
     );
     line.optional("--to", to.map(values::duration_argument)).switch("--violation", violation).switch("--end", end)
+}
+
+fn broker(command: &BrokerCommand) -> LineBuilder {
+    match command {
+        BrokerCommand::Add => LineBuilder::new("broker add"),
+        BrokerCommand::Remove { who } => LineBuilder::new("broker remove").words(who),
+        BrokerCommand::List => LineBuilder::new("broker list"),
+    }
 }
 
 fn step(count: u64, back: bool, message: Option<&str>) -> LineBuilder {

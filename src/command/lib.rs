@@ -7,6 +7,7 @@
 //! (tested); the error for an unknown command names the most similar one.
 //!
 //! Not here: the effect of a command on a cluster (`hosts`), and the arguments of the program itself (`cli`).
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

@@ -2,6 +2,7 @@
 //!
 //! Invariant of the layer: the code here uses no tokio, redb, files, sockets, threads, wall clocks, random numbers of its own, order of a hash table,
 //! or floats. [`io::Ctx`] provides time, random numbers and reads. The host executes the returned [`io::Effect`]s.
+#![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod access;

@@ -98,7 +98,7 @@ pub(super) struct HttpRequest {
     pub(super) path_params: Vec<String>,
     /// The parameters after the `?`, decoded.
     pub(super) query: Vec<(String, String)>,
-    read_body: Incoming,
+    body: Incoming,
 }
 
 impl HttpRequest {
@@ -127,7 +127,7 @@ impl HttpRequest {
     /// # Errors
     /// If it is longer than `length_max` bytes, takes too long, or does not come to its end.
     pub(super) async fn read_body(self, length_max: usize) -> Result<Vec<u8>, HttpError> {
-        let mut body = self.read_body;
+        let mut body = self.body;
         let read = async {
             let mut all = Vec::new();
             while let Some(frame) = std::future::poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {
@@ -230,10 +230,10 @@ pub(super) async fn dispatch<S>(
     service: Arc<S>,
     request: hyper::Request<Incoming>,
 ) -> Result<Response, RouteError> {
-    let (head, read_body) = request.into_parts();
+    let (head, body) = request.into_parts();
     let (route, path_params) = find_route(routes, &head.method, head.uri.path())?;
     let query = parse_query(head.uri.query().unwrap_or_default());
-    Ok((route.handler)(service, HttpRequest { headers: head.headers, path_params, query, read_body }).await)
+    Ok((route.handler)(service, HttpRequest { headers: head.headers, path_params, query, body }).await)
 }
 
 /// Adds the methods of a path to the response that refuses another one.

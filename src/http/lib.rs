@@ -7,7 +7,8 @@
 //! share one ring buffer. Everything from outside has a limit: connections, headers, bodies, concurrent commands, and the time for each. Web pages in
 //! a browser have no access (`guard`).
 //!
-//! Not here: the state of a cluster (`census`), hosts, and the command line.
+//! Not here: the state of a cluster (`cluster_api`), hosts, and the command line.
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

@@ -6,7 +6,7 @@
 //!
 //! Invariants: unknown values are left out, never zero. Names of topics, groups and clients are escaped.
 //!
-//! Not here: the source of the values (`census`).
+//! Not here: the source of the values (`cluster_api`).
 
 use super::lag::WatermarkHistory;
 use kafkarium_observer::cluster_api::{BrokerReport, ClusterReport, Latency, PartitionReport};

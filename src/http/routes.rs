@@ -67,7 +67,7 @@ fn unavailable_error<E>(_: E) -> HttpError {
 }
 
 impl ApiState {
-    /// Returns a census that began after this call.
+    /// Returns a report that began after this call.
     async fn report(&self, scope: ReportScope) -> HandlerResult<Arc<ClusterReport>> {
         let (sender, receiver) = oneshot::channel();
         self.report_requests.try_send((scope, sender)).map_err(unavailable_error)?;

@@ -33,7 +33,7 @@ use tokio_rustls::TlsAcceptor;
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest head, bytes.
 const HEAD_MAX: usize = 16 << 10;
-/// The most requests that wait for a census.
+/// The most requests that wait for a report.
 const REPORT_REQUESTS_MAX: usize = 4_096;
 /// The most connections of a schema registry: clients request each schema once.
 const REGISTRY_CONNECTIONS_MAX: usize = 512;
@@ -197,7 +197,7 @@ async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
     let _ = http.serve_connection(TokioIo::new(stream), respond).await;
 }
 
-/// Takes a census for waiting requests. Those of the same extent that came before it share it.
+/// Builds a report for waiting requests. Those of the same scope that came before it share it.
 async fn serve_reports(api: Arc<dyn ClusterApi>, mut requests: mpsc::Receiver<ReportRequest>) {
     let mut waiting = Vec::new();
     while requests.recv_many(&mut waiting, REPORT_REQUESTS_MAX).await > 0 {

@@ -6,7 +6,8 @@
 //! Invariants: clusters in one process or in several do not affect each other. Nothing remains of a cluster when [`Cluster`] is dropped or its
 //! process is killed.
 //!
-//! Not here: the behaviour of a cluster (`cluster::hosts::live`), and the kits for other languages, which have the same methods (`kits`).
+//! The kits for other languages have the same methods.
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -50,47 +51,47 @@ const RECORDINGS_ENV: &str = "KAFKARIUM_RECORDINGS";
 /// So many letters of a recording's name are the test's: a file's name has 255 bytes at most.
 const NAME_MAX: usize = 50;
 
-/// Why a cluster did not do what it was asked to.
+/// The error of a method of [`Cluster`].
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// It did not start.
+    /// The cluster did not start.
     #[error("the cluster did not start: {0}")]
     Start(Box<dyn std::error::Error + Send + Sync>),
-    /// It refused a command, or the command is none.
+    /// A command is invalid, or the cluster rejected it.
     #[error("`{line}`: {reason}")]
     Refused {
         /// The command.
         line: String,
-        /// What the cluster said.
+        /// The cluster's reason.
         reason: String,
     },
-    /// Something did not happen in the time given.
+    /// A condition did not become true within its timeout.
     #[error("`{line}`: {reason}")]
     TimedOut {
         /// The command.
         line: String,
-        /// How things were at the end.
+        /// The state at the timeout.
         reason: String,
     },
     /// There is no topic of this name.
     #[error("there is no topic {0}")]
     NoTopic(String),
-    /// Nobody leads a partition: whether its records are lost cannot be said.
+    /// A partition has no leader, so it is unknown whether its records are lost.
     #[error("{unchecked} of {acked} records of {topic} cannot be looked for")]
     Unchecked {
         topic: String,
         /// Records that were acknowledged.
         acked: u64,
-        /// Of those, records that could not be looked for.
+        /// Of those, records that could not be checked.
         unchecked: u64,
     },
-    /// What the cluster saw could not be written to a file.
+    /// A recording could not be written.
     #[error("{}: {reason}", path.display())]
     Keep {
         /// The file, or the folder that it was to be in.
         path: PathBuf,
-        /// What the disk said.
+        /// The disk's error.
         reason: io::Error,
     },
 }
@@ -98,16 +99,16 @@ pub enum Error {
 /// The result of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
-    /// For people.
+    /// The result as text.
     pub text: String,
-    /// The same for programs; `null` if there is nothing to tell.
+    /// The same for programs; `null` if the command has no data.
     pub data: Value,
 }
 
 /// How many records were acknowledged to producers, and how many of them are lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Ledger {
-    /// How many there are.
+    /// The number of acknowledged records.
     pub acked: u64,
     /// How many of them can no longer be read.
     pub lost: u64,
@@ -292,7 +293,7 @@ impl Cluster {
         self.run("heal").map(drop)
     }
 
-    /// Breaks things at random until what this gives is dropped, one at a time; then everything is mended. A seed breaks the same things again in
+    /// Injects random faults, one at a time, until the result is dropped; then heals everything. A seed injects the same faults again in
     /// the same order: `chaos(4711)`. With `chaos(None)` one is drawn, which the report of a failed test has.
     pub fn chaos(&self, seed: impl Into<Option<u64>>) -> Chaos<'_> {
         let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
@@ -450,7 +451,7 @@ impl Drop for Fault<'_> {
 }
 
 impl Chaos<'_> {
-    /// Ends the faults now, and waits until everything is mended.
+    /// Ends the faults now, and waits until everything is healed.
     ///
     /// # Errors
     /// [`Error::TimedOut`] with the seed if the cluster did not recover from one.

@@ -4,8 +4,9 @@
 //! [`walk`] checks the body against its [`schema`], and only then does `kafka-protocol` decode it. Responses go through [`codec`]; [`fetch`] writes
 //! the one response that contains records by reference. [`batch`] reads and changes batch headers; [`records`] and [`compression`] read the records,
 //! off the hot path. [`peer`] has the messages between brokers of one process, which are never encoded. [`field_tree`] formats a frame for people.
-//! [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not support. [`sasl`] has what both sides of a login compute, [`throttle`] where a
-//! response says how long to wait. [`telemetry`] reads what clients measure.
+//! [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not support. [`sasl`] has what both sides of a login compute,
+//! [`throttle`] where a response says how long to wait. [`telemetry`] reads what clients measure.
+#![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod api;

@@ -41,7 +41,7 @@ impl SchemaCache {
         access.registry.clone().transpose()?.map(SchemaCache::new).transpose()
     }
 
-    /// A lexicon for this registry.
+    /// A cache for this registry.
     ///
     /// # Errors
     /// If it requires TLS, and the system has no trusted authorities.

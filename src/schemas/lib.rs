@@ -9,6 +9,7 @@
 //! Consumers and producers use a [`SchemaCache`](cache::SchemaCache), which requests each schema from a registry once.
 //!
 //! Not here: the registry's REST interface (`http`).
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

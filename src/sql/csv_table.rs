@@ -7,6 +7,7 @@
 //! If a comma is not the separator, it can be the decimal sign, in a column that has only such numbers.
 //!
 //! Not here: rows (`kafkarium_text`).
+#![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::catalogue::{error_message, quote_identifier};
 use kafkarium_command::decimal::Decimal;

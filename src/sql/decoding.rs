@@ -65,8 +65,8 @@ impl Decoder for PlainDecoder {
     }
 }
 
-/// Data that names a schema becomes JSON. Everything else is as in [`PlainDecoder`], also data that does not fit its schema: it stays the same if it is written to
-/// another topic.
+/// Data that names a schema becomes JSON. Everything else is as in [`PlainDecoder`], also data that does not fit its schema: it stays the same if it
+/// is written to another topic.
 #[derive(Debug)]
 pub struct SchemaDecoder {
     schemas: Arc<SchemaCache>,

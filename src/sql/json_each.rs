@@ -1,6 +1,7 @@
 //! `json_each` and `json_tree` of SQLite, except that a value that is not JSON has no rows instead of ending the query.
 //!
 //! For JSON they return SQLite's own result, from a second connection.
+#![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::lock;
 use rusqlite::types::Value;

@@ -7,6 +7,7 @@
 //! SQLite blocks and a client does not, so a query runs on a thread of its caller, and the [`SqlSession`] has another thread for its clients.
 //!
 //! Not here: the output of results.
+#![deny(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

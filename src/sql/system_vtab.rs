@@ -2,6 +2,7 @@
 //! them.
 //!
 //! Invariant: a statement about one group or topic requests only that one; a statement about many requests all at once.
+#![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::lock;
 use super::system_tables::{EventSource, RowSources, SystemTable, TABLES};

@@ -2,6 +2,7 @@
 //!
 //! A query that reads the topic once gets its records directly from the cluster. For a join that reads it repeatedly,
 //! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
+#![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
 use super::decoding::{self, Cell, RecordPart};
 use super::range::{self, ScanRange};

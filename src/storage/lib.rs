@@ -8,6 +8,7 @@
 //! written. The broker's thread never waits for a write.
 //!
 //! Not here: what is written and why (the engine), and the active faults (`live/faults.rs`).
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

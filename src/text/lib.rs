@@ -4,6 +4,7 @@
 //! terminal goes through [`escape`].
 //!
 //! Not here: the meaning of the text.
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

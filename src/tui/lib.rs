@@ -5,6 +5,7 @@
 //!
 //! Invariants: only [`kafkarium_observer::view::ConsoleBackend`] gives access to the cluster. `draw` and `update` are pure. Colours are only in
 //! `theme`, symbols in `glyphs`, keys in `keymap` and in each screen's `keys`.
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

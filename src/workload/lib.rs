@@ -7,6 +7,7 @@
 //! the handle is dropped.
 //!
 //! Not here: the protocol (`client`), connections (`dial`), the fate of records (`ledger`).
+#![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 

@@ -68,7 +68,7 @@ impl SourceChanges {
     }
 }
 
-/// Looks for records of the original that are gone and were not copied, and for topics that were made anew: then true.
+/// Whether records of the source are deleted and were not copied, or topics were created again.
 ///
 /// # Errors
 /// If some are gone, unless that is allowed: then the copy goes on behind them.

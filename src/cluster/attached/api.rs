@@ -2,7 +2,7 @@
 //!
 //! Invariant: an unknown value is missing, not zero.
 //!
-//! Not here: the data (`census`), and the requests (`poller`).
+//! Not here: the data (`cluster_api`), and the requests (`poller`).
 
 use super::handle::AttachedCluster;
 use super::status::ClusterHealth;

@@ -1,8 +1,8 @@
 //! The HTTP API's access to a live cluster.
 //!
-//! Invariants: a response shows the cluster after the request arrived. The only request to the brokers is a census.
+//! Invariants: a response shows the cluster after the request arrived. The only request to the brokers is for a report.
 //!
-//! Not here: the data (`census`), and the format of events (`events.rs`).
+//! Not here: the data (`cluster_api`), and the format of events (`events.rs`).
 
 use crate::live::backend::ObserverThread;
 use crate::live::events::JsonEventEncoder;

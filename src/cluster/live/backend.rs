@@ -52,7 +52,7 @@ pub struct LiveBackend {
 }
 
 impl LiveBackend {
-    /// Opens a door.
+    /// Creates the backend of a console for a live cluster.
     ///
     /// # Errors
     /// If the operating system gives no thread.

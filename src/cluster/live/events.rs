@@ -87,7 +87,7 @@ fn to_json<'n>(
     Some(line)
 }
 
-/// The line of an event of the host itself. `event` is always `host`, and `event` is the name. `what` has all in one string, for programs from before there were
+/// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
 pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
     let (name, fields) = describe_host(event);

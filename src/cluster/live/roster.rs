@@ -164,8 +164,8 @@ impl ClusterRoster {
         self.save()
     }
 
-    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterRoster::open`] completes it: an empty log under the
-    /// old id would pass for a voter's.
+    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterRoster::open`] completes it: an
+    /// empty log under the old id would pass for a voter's.
     ///
     /// # Errors
     /// If the files cannot be removed, or the roster cannot be written.

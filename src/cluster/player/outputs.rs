@@ -127,7 +127,7 @@ mod tests {
         check_lesson(&with_outputs("healed.md", &text).expect("it can be played"));
     }
 
-    /// A client has created the topics: the deeds lack them.
+    /// A client has created the topics: the history lacks them.
     #[test]
     fn topics_that_others_made_are_made_again() {
         let lines =

@@ -1,7 +1,7 @@
 //! Plays a lesson on a cluster, one part at a time: a heading, a paragraph, a command, a question.
 //!
 //! Invariants: a part that the cluster contradicts is a [`LessonMismatch`], and ends the lesson. On a simulated cluster the
-//! output has to match exactly, elsewhere within the host's [patience](LessonHost::match_timeout). Hidden commands change
+//! output has to match exactly, elsewhere within the host's [timeout](LessonHost::match_timeout). Hidden commands change
 //! nothing: they run on a copy of the cluster, or, where no copy is possible, only if they only read.
 //!
 //! Not here: the display, and the reader's speed.

@@ -144,11 +144,8 @@ impl AccessControl {
             Some(session) => {
                 let (now, wall_ms) = (cx.now, cx.wall.0);
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
-                let credentials = CredentialStore {
-                    users: &image.access.users,
-                    tokens,
-                    jwt_validator: config.clients.jwt_validator.as_deref(),
-                };
+                let jwt_validator = config.clients.jwt_validator.as_deref();
+                let credentials = CredentialStore { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.nonce(cx.rng);
                 let gate = session.on_request(

@@ -284,13 +284,6 @@ fn streams_snapshot(
         };
         partitions.into_iter().flat_map(of).collect::<Vec<_>>()
     };
-    let task_names = |tasks: &TaskSet| {
-        let roles = [(&tasks.active, ""), (&tasks.standby, " standby"), (&tasks.warmup, " warm-up")];
-        roles
-            .into_iter()
-            .flat_map(|(tasks, role)| iter_tasks(tasks).map(move |(id, n)| format!("{id}_{n}{role}")))
-            .collect()
-    };
     let timers = shard.streams_timers(id);
     let timeouts = streams_group_settings(metadata, config, id).timeouts;
     let topics = group.topology().into_iter().flat_map(|topology| &topology.subtopologies);
@@ -340,6 +333,15 @@ fn streams_snapshot(
         offsets: shard.committed().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
         rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).cloned().collect(),
     }
+}
+
+/// The tasks as `SUBTOPOLOGY_PARTITION`, with the role of those that are not active.
+fn task_names(tasks: &TaskSet) -> Vec<String> {
+    let roles = [(&tasks.active, ""), (&tasks.standby, " standby"), (&tasks.warmup, " warm-up")];
+    roles
+        .into_iter()
+        .flat_map(|(tasks, role)| iter_tasks(tasks).map(move |(id, n)| format!("{id}_{n}{role}")))
+        .collect()
 }
 
 /// The topics that a consumer named under the protocol that it likes best.

@@ -85,7 +85,7 @@ impl Quorum {
             !(self.takes_part_in_elections() && self.is_stopping) && follower.fetch != FetchState::AwaitsPersist;
         if can_time_out && cx.now >= follower.deadline {
             let reason = if follower.leader_resigned { "the leader resigned" } else { "fetch timeout" };
-            // Followers name their lost leader to each other, so a voter in doubt may never stay unattached.
+            // Followers name their lost leader to each other, so a recovering voter may never stay unattached.
             if self.takes_part_in_elections() || self.try_resume_candidacy(cx) {
                 self.become_prospective(cx, rpc, reason);
             } else {

@@ -467,7 +467,7 @@ impl Quorum {
             self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) == FetchValidation::Valid;
         let (end, wait_ms) = (self.log.end(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
         let (directory, is_recovering) = (request.directory, request.is_in_doubt);
-        // Its doubt ends with a record written after its request.
+        // Its recovery ends with a record written after its request.
         let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
         let Role::Leader(leader) = &mut self.role else { return };
         if is_recovering {

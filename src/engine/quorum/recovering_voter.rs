@@ -181,7 +181,7 @@ impl Quorum {
         let Some(recovering) = &mut self.recovering else { return };
         recovering.leaderless_since = cx.now;
         let (fetch_epoch, end) = *recovering.first_fetch.get_or_insert((epoch, leader_end));
-        // After a vote in doubt, any committed record of this leader is enough: it has all that is left.
+        // After a vote during its recovery, any committed record of this leader is enough: it has all that is left.
         let is_settled =
             if recovering.votes_despite_loss { is_of_this_leader } else { fetch_epoch == epoch && committed > end };
         if fetch_epoch != epoch {

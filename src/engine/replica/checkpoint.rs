@@ -30,7 +30,7 @@ pub(crate) struct HighWatermarkCheckpoint {
     /// The high watermarks as written, or as the next write has them.
     written: BTreeMap<LogId, i64>,
     /// Partitions whose high watermark has changed.
-    mark_changed: BTreeSet<PartitionId>,
+    changed: BTreeSet<PartitionId>,
     /// Groups with other changes.
     groups: BTreeSet<u64>,
 }
@@ -63,7 +63,7 @@ impl HighWatermarkCheckpoint {
 
     /// A high watermark has moved.
     pub fn mark_changed(&mut self, now: Instant, timers: &mut ReplicaTimers, id: PartitionId) {
-        self.mark_changed.insert(id);
+        self.changed.insert(id);
         if self.due.is_none() {
             let at = now.plus_millis(INTERVAL_MS);
             self.due = Some(at);
@@ -73,7 +73,7 @@ impl HighWatermarkCheckpoint {
 
     /// A high watermark was lowered.
     pub fn mark_lowered(&mut self, id: PartitionId) {
-        self.mark_changed.insert(id);
+        self.changed.insert(id);
         self.is_urgent = true;
     }
 
@@ -138,7 +138,7 @@ impl ReplicaManager {
             self.timers.cancel(at, ReplicaTimer::Checkpoint);
         }
         self.checkpoint.is_urgent = false;
-        for id in std::mem::take(&mut self.checkpoint.mark_changed) {
+        for id in std::mem::take(&mut self.checkpoint.changed) {
             if let Some(replica) = self.partitions.get(&id) {
                 self.checkpoint.set(replica.log.id(), replica.high_watermark);
             }

@@ -19,6 +19,7 @@ mod explain;
 mod forecast;
 mod health;
 mod impact;
+mod metadata;
 mod meter;
 mod once;
 mod partitions;
@@ -546,104 +547,6 @@ impl Observer {
                 is_ongoing: true,
             };
             self.events.add(new);
-        }
-    }
-
-    /// Adopts the newest metadata: that of the active controller or, while there is none, the newest of any broker.
-    fn adopt_image_if_newer(&mut self, snapshot: &BrokerSnapshot) {
-        let newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
-        // Images of one broker share what has not changed, which makes the comparison cheap. Another broker's image is only used if that
-        // one is not available.
-        let from = self.image_from.filter(|from| matches!(self.liveness.get(from), Some(Liveness::Up { .. })));
-        let is_due = from.is_none_or(|from| {
-            from == snapshot.broker
-                || self.controller == Some(snapshot.broker)
-                || self.brokers.get(&from).is_none_or(|source| {
-                    source.snapshot_at_ms + 1_000 < self.moment.at_ms && self.controller != Some(from)
-                })
-        });
-        if newer && is_due {
-            self.image_from = Some(snapshot.broker);
-            self.replace_image(&snapshot.image);
-        }
-    }
-
-    /// Replaces the metadata, and updates what depends on it.
-    fn replace_image(&mut self, newest: &Arc<MetadataImage>) {
-        let delta = MetadataImage::diff(&self.image, newest);
-        if !self.is_attached {
-            self.record_rule_result(rules::check_metadata_change(&self.setup.cluster, &self.image, newest, &delta));
-        }
-        self.image = Arc::clone(newest);
-        for (id, topic) in &delta.removed_topics {
-            self.partitions.remove_topic(*id);
-            for number in topic.partitions.keys() {
-                for fault in [EventKind::LeaderLost, EventKind::HighWatermarkStalled] {
-                    self.events.end_for_partition(fault, PartitionId::new(*id, *number), self.moment.at_ms);
-                }
-            }
-            self.deleted_topics.push(topic.name.clone());
-        }
-        let image = Arc::clone(&self.image);
-        let mut min_isr: Option<(&str, i32)> = None;
-        for id in &delta.partitions {
-            let Some(topic) = image.topics.get(&id.topic) else { continue };
-            let Some(state) = topic.partitions.get(&id.partition) else {
-                self.partitions.remove_one(*id);
-                continue;
-            };
-            let configured = match min_isr {
-                Some((name, configured)) if name == topic.name => configured,
-                _ => configs::min_insync_replicas(&image, &self.setup.cluster, &topic.name),
-            };
-            min_isr = Some((&topic.name, configured));
-            let min_isr = u32::try_from(state.effective_min_isr(configured)).unwrap_or(1);
-            self.apply_partition_state(*id, &topic.name, state.clone(), min_isr);
-        }
-        if !delta.configs.is_empty() {
-            self.refresh_min_isr(&image);
-        }
-        self.revision += 1;
-    }
-
-    fn apply_partition_state(
-        &mut self,
-        id: PartitionId,
-        topic: &str,
-        state: kafkarium_engine::controller::record::PartitionState,
-        min_isr: u32,
-    ) {
-        let at_ms = self.moment.at_ms;
-        if self.partitions.get(id).is_none() {
-            let name = PartitionName::new(topic, id.partition);
-            self.partitions.add(ObservedPartition::new(id, name, state, min_isr, at_ms));
-            self.update_partition(id, |_| Some(()));
-            return;
-        }
-        let deposed = self.update_partition(id, |partition| {
-            partition.min_isr = min_isr;
-            Some(partition.apply_state(at_ms, state))
-        });
-        self.record_leader_change(deposed.flatten(), at_ms);
-    }
-
-    fn record_leader_change(&mut self, deposed: Option<BrokerId>, at_ms: u64) {
-        if let Some(broker) = deposed.and_then(|broker| self.brokers.get_mut(&broker)) {
-            broker.record_leader_change(at_ms);
-        }
-    }
-
-    fn refresh_min_isr(&mut self, image: &MetadataImage) {
-        for topic in image.topics.values() {
-            let configured = configs::min_insync_replicas(image, &self.setup.cluster, &topic.name);
-            for (number, state) in &topic.partitions {
-                let min_isr = u32::try_from(state.effective_min_isr(configured)).unwrap_or(1);
-                self.update_partition(PartitionId::new(topic.id, *number), |partition| {
-                    let is_new = partition.min_isr != min_isr;
-                    partition.min_isr = min_isr;
-                    is_new.then_some(())
-                });
-            }
         }
     }
 

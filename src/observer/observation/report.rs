@@ -1,4 +1,4 @@
-//! The state of the whole cluster for programs: fills the census, and requests what it needs from the brokers.
+//! The state of the whole cluster for programs: fills the report, and requests what it needs from the brokers.
 //!
 //! Not here: the meaning of the fields (`cluster_api`).
 

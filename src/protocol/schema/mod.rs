@@ -126,7 +126,7 @@ const fn field(name: &'static str, kind: FieldType) -> Field {
 /// The shape of an API's request.
 ///
 /// # Panics
-/// If an API was added and the tables were not generated anew; a test walks through all.
+/// If an API was added and the tables were not generated again; a test walks through all.
 pub fn request(api: ApiKey) -> &'static Schema {
     requests::of(api.key()).expect("a table for every API: run examples/generate_schema.rs")
 }

@@ -105,8 +105,7 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
             obsolete.push(segment.path().to_owned());
         }
         let ops = std::mem::take(&mut repair.unflushed);
-        let changes = FlushChanges::from_ops(ops, repair.last_op, &rows);
-        tables.commit(&changes, &mut rows).map_err(in_database)?;
+        tables.commit(&FlushChanges::from_ops(ops, repair.last_op, &rows), &mut rows).map_err(in_database)?;
         flushed_op = repair.last_op;
         obsolete.extend(after_damage);
         for path in damaged {

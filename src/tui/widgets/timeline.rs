@@ -231,6 +231,12 @@ fn draw_lane(
             draw_event_text(pen, y, axis, &mut taken, event, from..to, event.at_ms > view.at_ms);
         }
     }
+    draw_durations(pen, y, axis, &mut taken, &events);
+}
+
+/// Draws a line from each event to its end, in the cells that are not taken.
+fn draw_durations(pen: &mut Pen<'_>, y: u16, axis: TimeAxis, taken: &mut [bool], events: &[(&TimelineEvent, u16)]) {
+    let theme = pen.theme;
     for (event, column) in events.iter().rev() {
         let until = match event.until_ms {
             Some(until) => axis.column(until).unwrap_or(axis.x),

@@ -92,7 +92,7 @@ impl WorkloadClients for &Workload {
         self.runtime.spawn(async move {
             let _ = done.send(read.await);
         });
-        // The reader has its own patience, counted from the last record.
+        // The reader has its own timeout, counted from the last record.
         match outcome.recv() {
             Ok(Ok(records)) => one_shot::records_reply(&consume.topic, &records),
             Ok(Err(reason)) => Reply::failed(format!("{}: {reason}", consume.topic)),

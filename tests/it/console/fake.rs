@@ -554,6 +554,7 @@ impl ConsoleBackend for FakeCluster {
         if let Some(at_ms) = request.at_ms.filter(|_| self.has_recording) {
             return Arc::new(self.view_at(at_ms, request));
         }
+        let detail = request.partition_detail.as_ref();
         let view = ClusterView {
             at_ms: NOW_MS,
             wall_ms: WALL_MS,
@@ -561,10 +562,7 @@ impl ConsoleBackend for FakeCluster {
             recorded: self.has_recording.then(|| recording_range(None)),
             quorum: None,
             pipelines: request.pipelines.map(|_| Box::new(fake_pipelines::view())),
-            partition_detail: request
-                .partition_detail
-                .as_ref()
-                .and_then(|request| fake_xray::view(request, self.scenario)),
+            partition_detail: detail.and_then(|request| fake_xray::view(request, self.scenario)),
             wire: None,
             link_faults: request.faults.clone().filter(|_| self.link_faults).map(fake_faults::view),
             groups: request.groups.as_ref().map(|request| self.groups(request)),

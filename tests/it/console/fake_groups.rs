@@ -246,8 +246,8 @@ pub fn view(request: &GroupsRequest, now_ms: u64, scene: Scenario) -> GroupsView
         rows.sort_by_key(|row| std::cmp::Reverse(row.lag));
     }
     let total = rows.len();
-    let selected = rows.iter().position(|row| request.selected.as_ref() == Some(&row.name)).unwrap_or(0);
-    let detail = rows.get(selected).map(|row| {
+    let selected_index = rows.iter().position(|row| request.selected.as_ref() == Some(&row.name)).unwrap_or(0);
+    let detail = rows.get(selected_index).map(|row| {
         let detail = GroupDetail { name: Arc::clone(&row.name), ..classic_group(now_ms) };
         Box::new(match row.state {
             _ if &*row.name == "near" => GroupDetail { name: Arc::clone(&row.name), ..rack_aware_group(now_ms) },
@@ -276,15 +276,6 @@ pub fn view(request: &GroupsRequest, now_ms: u64, scene: Scenario) -> GroupsView
             transaction("import", BrokerId(5), None),
         ],
     };
-    let transactional_ids = transactions.len();
-    GroupsView {
-        rows,
-        first_row: request.first_row,
-        total,
-        known,
-        selected_index: selected,
-        detail,
-        transactions,
-        transactional_ids,
-    }
+    let (first_row, transactional_ids) = (request.first_row, transactions.len());
+    GroupsView { rows, first_row, total, known, selected_index, detail, transactions, transactional_ids }
 }

@@ -1,8 +1,8 @@
 //! The examples of the manual: the commands in a `console` block run, and have to print the output below them.
 //!
-//! The commands of a page run in order, on a cluster of three brokers with the shop of `docs/start.md`. The pages in [`EMPTY_CLUSTER_PAGES`] start with an empty
-//! cluster. In the expected output `…` stands for any text, and a line `…` for any number of lines; the width of columns does not matter. A block with
-//! the tag `console varies` accepts other numbers and ids.
+//! The commands of a page run in order, on a cluster of three brokers with the shop of `docs/start.md`. The pages in [`EMPTY_CLUSTER_PAGES`] start
+//! with an empty cluster. In the expected output `…` stands for any text, and a line `…` for any number of lines; the width of columns does not
+//! matter. A block with the tag `console varies` accepts other numbers and ids.
 //!
 //! `KAFKARIUM_WRITE_EXAMPLES=1 cargo test --test it docs::examples` writes the present output into the pages: read the difference.
 

@@ -5,15 +5,15 @@
 //!
 //! Not here: connections and API versions (`admin::net`), and the meaning of responses (`remote_state`, `feed`).
 
+mod build;
 mod poll_kind;
 
 use super::budget::RequestBudget;
 use super::feed::INITIAL_POLL_BROKERS_MAX;
 use super::remote_state::{GroupKind, RemoteState};
-use super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
+use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use kafkarium_admin::net::address::Address;
 use kafkarium_admin::wall_ms;
-use kafkarium_client::metadata::MetadataCache;
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use kafkarium_command::Predicate;
 use kafkarium_engine::controller::record::PartitionState;
@@ -494,141 +494,6 @@ impl Poller {
         let sure = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
         let index = failures.checked_rem(sure().count()).unwrap_or(0);
         sure().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
-    }
-
-    /// The request for a question now, and its receiver; `None`: there is nothing to ask.
-    fn build_request(&self, poll_kind: PollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
-        let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
-            (!partitions.is_empty()).then(|| requests::list_offsets(partitions, replica, timestamp))
-        };
-        let about = |names: Vec<Arc<str>>, request: fn(&[Arc<str>]) -> Request| {
-            (!names.is_empty()).then(|| (request(&names), names))
-        };
-        let shows_groups = self.scope.groups.is_some();
-        let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
-        match poll_kind {
-            PollKind::Metadata => alone(self.any_broker(), MetadataCache::request(None, false)),
-            PollKind::MetadataInView => {
-                let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
-                let topics = self.topics_in_view();
-                let is_due = is_large && !topics.is_empty();
-                is_due.then(|| (self.any_broker(), MetadataCache::request(Some(&topics), false), Vec::new()))
-            }
-            PollKind::Probe(broker) => alone(RequestTarget::Broker(broker), MetadataCache::request(Some(&[]), false)),
-            PollKind::HighWatermarks(broker) => {
-                alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
-            }
-            PollKind::EndOffsets(broker) => alone(
-                RequestTarget::Broker(broker),
-                some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, LATEST)?,
-            ),
-            PollKind::StartOffsets(broker) => alone(
-                RequestTarget::Broker(broker),
-                some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
-            ),
-            PollKind::Quorum => {
-                alone(self.broker_after_failures(self.remote.quorum_failures()), requests::describe_quorum())
-            }
-            PollKind::Groups(broker) => {
-                let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
-                let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
-                is_due.then(|| (RequestTarget::Broker(broker), requests::list_groups(), Vec::new()))
-            }
-            PollKind::ClassicGroups(broker) => {
-                let (request, names) =
-                    about(self.groups_in_view(broker, |kind| kind == GroupKind::Classic), requests::describe_groups)?;
-                Some((RequestTarget::Broker(broker), request, names))
-            }
-            PollKind::ConsumerGroups(broker) => {
-                let (request, names) = about(
-                    self.groups_in_view(broker, |kind| kind == GroupKind::Consumer),
-                    requests::describe_consumer_groups,
-                )?;
-                Some((RequestTarget::Broker(broker), request, names))
-            }
-            PollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
-            PollKind::TopicConfigs => {
-                // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.
-                let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
-                let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
-                let mut unique = BTreeSet::new();
-                topics.retain(|name| unique.insert(name.clone()));
-                topics.truncate(DETAILS_MAX);
-                (!topics.is_empty()).then(|| (self.any_broker(), requests::describe_topic_configs(&topics), Vec::new()))
-            }
-            PollKind::BrokerConfigs => {
-                let broker = *self.responding.keys().next()?;
-                alone(RequestTarget::Broker(broker), requests::describe_broker_configs(broker))
-            }
-            PollKind::LogDirs(broker) => {
-                let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
-                let partitions = (!all).then(|| self.hosted_partitions(broker));
-                alone(RequestTarget::Broker(broker), requests::describe_log_dirs(partitions))
-            }
-            PollKind::Reassignments => alone(self.any_broker(), requests::list_reassignments()),
-            poll_kind => self.build_detail_request(poll_kind),
-        }
-    }
-
-    /// [`Poller::build_request`] for what only one screen shows.
-    fn build_detail_request(&self, kind: PollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
-        match kind {
-            PollKind::Transactions(broker) => {
-                let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
-                let is_due = self.scope.transactions && (has_some || self.may_lead(broker, TRANSACTIONS_TOPIC));
-                is_due.then(|| (RequestTarget::Broker(broker), requests::list_transactions(), Vec::new()))
-            }
-            PollKind::TransactionDetails(broker) => {
-                let known = self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
-                let open = known.into_iter().flatten().filter(|(_, one)| one.is_open()).map(|(id, _)| Arc::clone(id));
-                let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
-                let request = (!open.is_empty()).then(|| requests::describe_transactions(&open))?;
-                Some((RequestTarget::Broker(broker), request, Vec::new()))
-            }
-            PollKind::Producers => {
-                let id = self.scope.detail?;
-                let topic = self.remote.image.topics.get(&id.topic)?;
-                let leader = topic.partitions.get(&id.partition)?.leader?;
-                let is_responding = !self.silent.contains_key(&leader);
-                is_responding.then(|| {
-                    (RequestTarget::Broker(leader), requests::describe_producers(&topic.name, id.partition), Vec::new())
-                })
-            }
-            PollKind::EligibleLeaders => {
-                let topics = self.under_replicated_topics();
-                (!topics.is_empty())
-                    .then(|| (self.any_broker(), requests::describe_topic_partitions(&topics), Vec::new()))
-            }
-            _ => None,
-        }
-    }
-
-    fn build_offset_fetch(&self, broker: BrokerId) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
-        let names = self.next_offset_groups(broker);
-        let first = names.first()?.clone();
-        if !self.one_group_at_a_time {
-            return Some((RequestTarget::Broker(broker), requests::offset_fetch(&names), names));
-        }
-        // A group without known offsets comes first, then the next in turn.
-        let index = usize::try_from(self.last_request_id).unwrap_or(0) % names.len();
-        let name = self.group_without_offsets(broker).or(names.get(index).cloned()).unwrap_or(first);
-        Some((RequestTarget::Broker(broker), requests::offset_fetch_single(&name), vec![name]))
-    }
-
-    fn topics_in_view(&self) -> Vec<String> {
-        let ids: BTreeSet<_> = self.scope.partitions.iter().map(|id| id.topic).collect();
-        let names = ids.iter().filter_map(|id| self.remote.image.topics.get(id)).map(|topic| topic.name.clone());
-        names.take(DETAILS_MAX).collect()
-    }
-
-    fn under_replicated_topics(&self) -> Vec<String> {
-        let is_short = |id: &&PartitionId| {
-            let state = self.remote.image.partition(**id);
-            state.is_some_and(|state| state.isr.len() < state.replicas.len() || !state.elr.is_empty())
-        };
-        let ids: BTreeSet<_> = self.scope.partitions.iter().filter(is_short).map(|id| id.topic).collect();
-        let names = ids.iter().filter_map(|id| self.remote.image.topics.get(id)).map(|topic| topic.name.clone());
-        names.take(DETAILS_MAX).collect()
     }
 
     /// Takes in a response.

@@ -1,7 +1,7 @@
 //! The responses of the brokers, in the form that the observer takes: metadata as an image, and the replicas of each broker.
 //!
-//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason in [`RemoteState::unavailable`]. A late response never returns
-//! a partition to an earlier leader epoch (KIP-320).
+//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason in [`RemoteState::unavailable`]. A late response
+//! never returns a partition to an earlier leader epoch (KIP-320).
 //!
 //! Not here: requests (`poller`), and the events that follow from differences (`feed`).
 

@@ -352,7 +352,7 @@ fn has_unsynced_data(world: &World, broker: BrokerId) -> bool {
 
 fn brokers_with_lost_records(world: &mut World) -> Vec<BrokerId> {
     for node in world.nodes.values_mut() {
-        // A voter in doubt is no voter yet.
+        // A recovering voter is no voter yet.
         let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_recovering();
         if node.power == PowerState::On && node.broker.as_ref().is_some_and(is_back) {
             node.has_lost_records = false;

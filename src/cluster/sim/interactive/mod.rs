@@ -1,8 +1,8 @@
 //! A simulated cluster that is shown in the console: it advances virtual time, runs commands, and returns views.
 //!
-//! Invariants: virtual time advances only when [`InteractiveSim::advance`] reports that real time has passed, multiplied by the speed, and never while paused. A
-//! view is of one moment. A command takes the virtual time that it needs at once; then the cluster pauses until real time has caught up, for at most
-//! two seconds. The same calls return the same views.
+//! Invariants: virtual time advances only when [`InteractiveSim::advance`] reports that real time has passed, multiplied by the speed, and never
+//! while paused. A view is of one moment. A command takes the virtual time that it needs at once; then the cluster pauses until real time has caught
+//! up, for at most two seconds. The same calls return the same views.
 //!
 //! Not here: threads and real clocks (`backend`), and the effects of commands (`execute`).
 

@@ -245,15 +245,16 @@ impl SimRun {
 
     /// A run at its beginning, with its seed's plan and a nemesis, or with another plan and no other faults.
     pub fn new(options: SimOptions, plan: Option<FaultPlan>) -> SimRun {
-        let mut choices = Prng::new(options.seed).fork("choices");
+        let stream = |name| Prng::new(options.seed).fork(name);
+        let mut choices = stream("choices");
         // Drawn even if it is given, so that the seed's other choices stay the same, and a written plan repeats its seed's run.
         let drawn = *choices.pick(&[3, 3, 3, 4, 5]).expect("a choice");
         let brokers = options.brokers.unwrap_or(drawn);
         let mut world = new_world(options, brokers);
         draw_sizes(&mut world, &mut choices, options.seed);
-        clients::configure(&mut world, Prng::new(options.seed).fork("coordinators"));
-        add_clock_drift(&mut world, Prng::new(options.seed).fork("drift"));
-        let mut racks = Prng::new(options.seed).fork(RACKS_RNG_NAME);
+        clients::configure(&mut world, stream("coordinators"));
+        add_clock_drift(&mut world, stream("drift"));
+        let mut racks = stream(RACKS_RNG_NAME);
         let has_racks = racks.chance(1, 6);
         if has_racks {
             world.set_racks(&clients::RACKS.parse().expect("racks"));
@@ -264,7 +265,7 @@ impl SimRun {
         run.phase = RunPhase::Safety;
         clients::add_base_clients(&mut run.world, &mut choices, run.end_of_faults);
         add_optional_clients(&mut run.world, options, run.end_of_faults);
-        let mut again = Prng::new(options.seed).fork("relapses");
+        let mut again = stream("relapses");
         let repeated = RepeatedFaults::random(&mut again);
         if repeated.retry_storms {
             clients::add_retry_storm_clients(&mut run.world, again.fork("crowd"), run.end_of_faults);
@@ -273,19 +274,14 @@ impl SimRun {
         if has_racks {
             clients::add_rack_consumers(&mut run.world, racks, run.end_of_faults);
         }
-        let operations = Prng::new(options.seed).fork("operations");
+        let operations = stream("operations");
         clients::add_operator(&mut run.world, operations, run.end_of_faults);
         let breaks_shares =
             |mutant: Mutant| mutant.info().checkers.iter().any(|rule| share_groups::RULES.contains(rule));
         let has_shares = options.has_shares || options.mutant.is_some_and(breaks_shares);
-        clients::add_share_clients(
-            &mut run.world,
-            Prng::new(options.seed).fork("shares"),
-            run.end_of_faults,
-            has_shares,
-        );
-        let mut disks = Prng::new(options.seed).fork("disks");
-        let mut links = Prng::new(options.seed).fork("links");
+        clients::add_share_clients(&mut run.world, stream("shares"), run.end_of_faults, has_shares);
+        let mut disks = stream("disks");
+        let mut links = stream("links");
         let swarm = Swarm {
             disks: DiskSwarm::random(&mut disks),
             links: LinkSwarm::random(&mut links),
@@ -297,24 +293,18 @@ impl SimRun {
         let rng = run.world.rng().fork("plan");
         run.fetch_probe = Some(FetchProbe::new(choices.fork("reader"), choices.range(10, 100)));
         if plan.is_none() {
-            let forgetting = Prng::new(options.seed).fork("forgetting");
+            let forgetting = stream("forgetting");
             run.nemesis = Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
         }
         run.plan = plan.unwrap_or_else(|| {
             let mut plan = FaultPlan::random(rng, &ids, swarm, first_fault, run.end_of_faults);
             disks::plan_faults(&mut plan, disks, &ids, swarm.disks, first_fault, run.end_of_faults);
             links::plan_faults(&mut plan, links, &ids, swarm.links, first_fault, run.end_of_faults);
-            let shapes = Prng::new(options.seed).fork("shapes");
+            let shapes = stream("shapes");
             network_partitions::plan_faults(&mut plan, shapes, &ids, first_fault, run.end_of_faults);
             repeated::plan_faults(&mut plan, again, &ids, repeated, first_fault, run.end_of_faults);
-            corruption::plan_faults(
-                &mut plan,
-                Prng::new(options.seed).fork("damages"),
-                &ids,
-                first_fault,
-                run.end_of_faults,
-            );
-            plan.plan_wipes(Prng::new(options.seed).fork("wipes"), &ids, first_fault, run.end_of_faults);
+            corruption::plan_faults(&mut plan, stream("damages"), &ids, first_fault, run.end_of_faults);
+            plan.plan_wipes(stream("wipes"), &ids, first_fault, run.end_of_faults);
             plan
         });
         run.plan.schedule(&mut run.world);

@@ -1,8 +1,9 @@
 //! The operations that each request needs, and the errors of a client without them (`KafkaApis`, `ControllerApis`).
 //!
 //! A request has up to three checks. [`AuthorizationRule::authorize`] runs before the handler: it refuses the request, or removes the parts that the client has
-//! no right to. [`AuthorizationRule::filter_response`] removes from the response what the client must not see. [`AuthorizationRule::merge_denied`] adds the errors of the removed parts.
-//! A handler checks rights itself only for topics that the request does not name: those of a session, a regular expression or a group's topology.
+//! no right to. [`AuthorizationRule::filter_response`] removes from the response what the client must not see. [`AuthorizationRule::merge_denied`]
+//! adds the errors of the removed parts. A handler checks rights itself only for topics that the request does not name: those of a session, a regular
+//! expression or a group's topology.
 //!
 //! Invariants: an API without a rule does not compile. A topic that a rule cannot resolve does not reach a handler that runs later or on another
 //! broker, because that handler may resolve it.

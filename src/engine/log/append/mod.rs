@@ -138,12 +138,8 @@ impl PartitionLog {
             });
         }
         self.track_pending_write(cx);
-        Ok(LogAppendInfo {
-            first_offset,
-            last_offset: self.end_offset - 1,
-            log_append_time_ms: stamps_time.then_some(cx.wall.0),
-            is_duplicate: false,
-        })
+        let log_append_time_ms = stamps_time.then_some(cx.wall.0);
+        Ok(LogAppendInfo { first_offset, last_offset: self.end_offset - 1, log_append_time_ms, is_duplicate: false })
     }
 
     /// Appends batches from the leader with their own offsets and epochs. Offsets have to rise. Gaps are valid, because

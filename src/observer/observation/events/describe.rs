@@ -57,18 +57,18 @@ pub(in super::super) const NO_RIGHT: &str = "has no right to";
 struct EventText {
     kind: Shown,
     text: String,
-    with_broker: Option<BrokerId>,
+    broker: Option<BrokerId>,
     partition: Option<(PartitionId, PartitionName)>,
     is_ongoing: bool,
 }
 
 impl EventText {
     fn new(kind: Shown, text: String) -> EventText {
-        EventText { kind, text, with_broker: None, partition: None, is_ongoing: false }
+        EventText { kind, text, broker: None, partition: None, is_ongoing: false }
     }
 
     fn with_broker(self, broker: BrokerId) -> EventText {
-        EventText { with_broker: Some(broker), ..self }
+        EventText { broker: Some(broker), ..self }
     }
 }
 
@@ -110,8 +110,8 @@ impl Observer {
                 self.on_log_damage(event)
             }
             EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
-                let (with_broker, name) = (event.id.broker, &partition.name);
-                let text = format!("{name} moved from log directory {from} to {to} on broker {with_broker}");
+                let (broker, name) = (event.id.broker, &partition.name);
+                let text = format!("{name} moved from log directory {from} to {to} on broker {broker}");
                 EventText { partition: Some((partition.id, name.clone())), ..EventText::new(Shown::TopicChanged, text) }
             }),
             EventKind::LogCleaned { partition, stats, .. } => {
@@ -131,29 +131,23 @@ impl Observer {
             }
             EventKind::AuthenticationFailed { host, user, error, .. } => {
                 let client = user.clone().unwrap_or_else(|| format!("a client at {host}"));
-                let text = format!("{client} cannot log in: {error}");
-                // Clients retry many times a second, which would push other facts out of the timeline.
-                let is_repeated =
-                    self.events.since(Shown::Access, at_ms.saturating_sub(60_000)).any(|entry| entry.text() == text);
-                (!is_repeated).then(|| EventText::new(Shown::Access, text).with_broker(event.id.broker))
+                self.on_login_failure(event.id.broker, at_ms, format!("{client} cannot log in: {error}"))
             }
             kind => self.on_broker_event(event.id, at_ms, kind),
         };
-        let Some(EventText { kind, text, with_broker, partition, is_ongoing }) = line else {
+        let Some(EventText { kind, text, broker, partition, is_ongoing }) = line else {
             self.events.link_cause(event.id, cause);
             return;
         };
-        self.events.add(NewClusterEvent {
-            event: event.id,
-            cause,
-            at_ms,
-            kind,
-            text,
-            broker: with_broker,
-            partition,
-            is_ongoing,
-        });
+        self.events.add(NewClusterEvent { event: event.id, cause, at_ms, kind, text, broker, partition, is_ongoing });
         self.events.log.annotate_last(&event.kind);
+    }
+
+    /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
+    fn on_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventText> {
+        let mut recent = self.events.since(Shown::Access, at_ms.saturating_sub(60_000));
+        let is_repeated = recent.any(|entry| entry.text() == text);
+        (!is_repeated).then(|| EventText::new(Shown::Access, text).with_broker(broker))
     }
 
     /// The line for records that a disk has lost, or that the broker has again.
@@ -363,7 +357,7 @@ impl Observer {
         } else {
             isr.iter().find(|broker| !before.contains(broker))
         };
-        Some(EventText { with_broker: changed.copied(), partition: Some((id, name)), ..EventText::new(kind, text) })
+        Some(EventText { broker: changed.copied(), partition: Some((id, name)), ..EventText::new(kind, text) })
     }
 
     fn on_truncated(&mut self, broker: BrokerId, id: PartitionId, records: i64) -> Option<EventText> {

@@ -358,6 +358,7 @@ impl Palette {
 
     fn draw_doc(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
+        let label = |name: &str| styled(format!("{name:<11} "), theme.fg(ColorRole::Faint));
         let mut y = area.y;
         let mut line = |pen: &mut Pen<'_>, pieces: &[StyledText<'_>]| {
             if y < area.bottom() {
@@ -384,13 +385,7 @@ impl Palette {
         for argument in doc.arguments.iter().take(6) {
             for (row, text) in wrap(&argument.help, area.width.saturating_sub(12)).into_iter().enumerate() {
                 let name = if row == 0 { argument.name.as_str() } else { "" };
-                line(
-                    pen,
-                    &[
-                        styled(format!("{name:<11} "), theme.fg(ColorRole::Faint)),
-                        styled(text, theme.fg(ColorRole::Text)),
-                    ],
-                );
+                line(pen, &[label(name), styled(text, theme.fg(ColorRole::Text))]);
             }
         }
         if let Some(forecast) = &self.forecast {
@@ -407,7 +402,7 @@ impl Palette {
                 line(
                     pen,
                     &[
-                        styled("UNDO        ", theme.fg(ColorRole::Faint)),
+                        label("UNDO"),
                         styled(undo.as_str(), theme.fg(ColorRole::Text)),
                         styled("  u", theme.bold(ColorRole::Focus)),
                     ],
@@ -415,22 +410,10 @@ impl Palette {
             }
         }
         if !doc.see_also.is_empty() {
-            line(
-                pen,
-                &[
-                    styled("SEE         ", theme.fg(ColorRole::Faint)),
-                    styled(doc.see_also.join(", "), theme.fg(ColorRole::Text)),
-                ],
-            );
+            line(pen, &[label("SEE"), styled(doc.see_also.join(", "), theme.fg(ColorRole::Text))]);
         }
         if !doc.example.is_empty() {
-            line(
-                pen,
-                &[
-                    styled("EXAMPLE     ", theme.fg(ColorRole::Faint)),
-                    styled(doc.example.as_str(), theme.fg(ColorRole::Text)),
-                ],
-            );
+            line(pen, &[label("EXAMPLE"), styled(doc.example.as_str(), theme.fg(ColorRole::Text))]);
         }
     }
 }

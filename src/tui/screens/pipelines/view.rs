@@ -134,12 +134,7 @@ fn draw_node(
         PipelineNode::Topic(name) => pipelines.topics.iter().find(|topic| topic.name == *name),
         PipelineNode::Application(_) => None,
     };
-    let health = topic.map(|topic| match topic.severity {
-        PartitionSeverity::Healthy => (glyphs::ALIVE, ColorRole::Sync),
-        PartitionSeverity::MissingCopy => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
-        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag),
-        PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead),
-    });
+    let health = topic.map(|topic| severity_mark(topic.severity));
     if let Some((_, role)) = health.filter(|_| !is_selected) {
         // Topics store data.
         for y in inside.y..inside.bottom() {
@@ -148,13 +143,8 @@ fn draw_node(
         }
     }
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    pen.text(
-        inside.x,
-        inside.y,
-        inside.width,
-        &truncate_middle(node.name(), inside.width),
-        theme.bold(ColorRole::Text),
-    );
+    let name = truncate_middle(node.name(), inside.width);
+    pen.text(inside.x, inside.y, inside.width, &name, theme.bold(ColorRole::Text));
     let text = details::node_summary(pipelines, node);
     let (mark, style) = match health {
         Some((glyph, role)) => (Some((glyph, role)), theme.fg(ColorRole::Text)),
@@ -185,6 +175,15 @@ fn draw_node(
     } else if let Some(history) = history {
         let style = theme.fg(if is_slow { ColorRole::Lag } else { ColorRole::SyncLow });
         sparkline::draw(pen, inside.x, inside.y + 2, inside.width, history, style);
+    }
+}
+
+fn severity_mark(severity: PartitionSeverity) -> (&'static str, ColorRole) {
+    match severity {
+        PartitionSeverity::Healthy => (glyphs::ALIVE, ColorRole::Sync),
+        PartitionSeverity::MissingCopy => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
+        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag),
+        PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead),
     }
 }
 
