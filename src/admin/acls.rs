@@ -47,7 +47,7 @@ pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
             list(resource, principal.as_deref(), *operation, transport)
         }
         AclCommand::Explain { principal, operation, resource, host } => {
-            let query = AccessQuery { principal, operation: *operation, resource: resource, host: host.as_deref() };
+            let query = AccessQuery { principal, operation: *operation, resource, host: host.as_deref() };
             explain(query, transport)
         }
         AclCommand::Add(change) => add(change, transport),

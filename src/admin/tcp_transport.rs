@@ -130,7 +130,6 @@ pub struct TcpTransport {
     /// Continues after the timeout, and reports why.
     on_long_wait: Option<fn(&str)>,
     has_warned: bool,
-    /// The last request.
     last_request: Option<Request>,
 }
 

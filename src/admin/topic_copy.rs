@@ -201,7 +201,6 @@ pub enum OffsetSpec {
     Earliest,
     /// The last stable offset.
     LastStable,
-    /// The high watermark.
     HighWatermark,
     /// The offset of the first record at or after a time, in milliseconds since 1970; −1 if there is none.
     Timestamp(i64),

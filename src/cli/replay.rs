@@ -3,7 +3,7 @@
 //! Invariant: if the run panics, the panic is reported after the console has closed, with the command that repeats the
 //! run.
 //!
-//! Not here: the simulated cluster and its time (`hosts::sim`).
+//! Not here: the simulated cluster and its time (`kafkarium_cluster::sim`).
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
@@ -84,7 +84,6 @@ impl ReplayArgs {
     }
 }
 
-/// A random seed.
 pub(super) fn random_seed() -> u64 {
     RandomState::new().build_hasher().finish() % RANDOM_SEED_MAX
 }

@@ -2,7 +2,7 @@
 //! SIGINT and, with an option, the end of standard input stop the cluster cleanly within a second, whether or not a
 //! program reads the events.
 //!
-//! Not here: the format of events (`hosts::live::events`) and the console (`up`).
+//! Not here: the format of events (`kafkarium_cluster::live::events`) and the console (`up`).
 
 use super::buffered_output::BufferedOutput;
 use super::exit::{CliError, CliResult, ExitStatus};

@@ -54,7 +54,7 @@ impl WorldArgs {
     }
 
     /// The words of the command line that ask for it, each after a space.
-    pub fn to_flags(&self) -> String {
+    pub fn to_flags(self) -> String {
         let flags = [
             self.brokers.map(|brokers| format!(" --brokers {brokers}")),
             self.seconds.map(|seconds| format!(" --seconds {seconds}")),

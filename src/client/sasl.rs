@@ -140,7 +140,6 @@ impl SaslExchange {
         Ok(SaslExchange { first_message, state })
     }
 
-    /// The first message.
     pub fn first_message(&self) -> &[u8] {
         &self.first_message
     }

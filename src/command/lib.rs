@@ -6,7 +6,7 @@
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a summary, an effect and an example that parses
 //! (tested); the error for an unknown command names the most similar one.
 //!
-//! Not here: the effect of a command on a cluster (`hosts`), and the arguments of the program itself (`cli`).
+//! Not here: the effect of a command on a cluster (`cluster`), and the arguments of the program itself (`cli`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -249,7 +249,6 @@ pub enum ClockCommand {
 /// The brokers whose clock is skewed, and the amount.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClockSkew {
-    /// Which brokers.
     pub brokers: BrokerSelector,
     /// By how much.
     pub skew: Skew,

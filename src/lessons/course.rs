@@ -22,7 +22,6 @@ pub struct Course {
 pub struct CourseItem {
     /// Its duration with a class, in minutes: longer than for a single reader.
     pub minutes: usize,
-    /// Its content.
     pub content: CourseContent,
 }
 

@@ -89,11 +89,9 @@ pub struct Scene {
 /// A piece of a scene.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ScenePart {
-    /// Text.
     Text(Paragraph),
     /// Commands on the cluster.
     Commands(CommandBlock),
-    /// A question.
     Question(QuizQuestion),
     /// Commands on a copy of the cluster, which the reader does not see.
     HiddenCommands(CommandBlock),
@@ -230,7 +228,6 @@ pub enum ShownPart {
         /// The output of the command; may be empty.
         output: String,
     },
-    /// A question.
     Question(QuizQuestion),
 }
 

@@ -1,6 +1,6 @@
 //! The observed state of a cluster and its history: views for the console, and the facts behind them, the same for every host.
 //!
-//! Not here: drawing (`tui`), and the sources of the data (`hosts`).
+//! Not here: drawing (`tui`), and the sources of the data (`cluster`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -15,7 +15,6 @@ use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::Range;
 
 /// The tagged fields that the crate does not know.
-#[expect(clippy::disallowed_types, reason = "the type of the crate's fields")]
 pub type TaggedFields = std::collections::BTreeMap<i32, Bytes>;
 
 /// A field that a later version adds.

@@ -63,7 +63,6 @@ pub enum Background {
     Canvas,
     /// Bars and dialogs.
     Raised,
-    /// The selection.
     Selection,
 }
 

@@ -352,7 +352,8 @@ fn all_interfaces_report_the_same_state() {
             for (name, api) in targets[..2].iter().map(|target| (target.name, &target.api)) {
                 scope.spawn(move || {
                     if let Reply::Failed { reason, .. } = execute(&**api, line) {
-                        panic!("{name}: `{line}`: {reason}");
+                        // A broker forwards a request again if the controller changes before its response.
+                        assert!(reason.contains("Topic already has 3 partition(s)"), "{name}: `{line}`: {reason}");
                     }
                 });
             }

@@ -198,7 +198,6 @@ const IGNORED_PREFIXES: &[&str] = &[
 /// How to treat a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeySupport {
-    /// It is supported.
     Supported,
     /// It does not affect the connection.
     Ignored,

@@ -161,7 +161,6 @@ impl ConnectionActivity {
 /// Records the activity of a connection against the driver's clock.
 #[derive(Debug, Clone)]
 pub struct ActivityTracker {
-    /// Its activity.
     pub activity: Arc<ConnectionActivity>,
     /// When the clock began.
     pub started_at: Instant,

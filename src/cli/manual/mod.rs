@@ -111,7 +111,6 @@ fn write_pages(verb: &clap::Command, date: &str, folder: &Path) -> io::Result<()
     clap_mangen::Man::new(verb.clone()).date(date).generate_to(folder).map(drop)
 }
 
-/// The main page.
 fn main_page() -> Result<Vec<u8>, CliError> {
     let manual = clap_mangen::Man::new(super::grammar()).date(page_date());
     let mut page = Vec::new();

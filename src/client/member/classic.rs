@@ -451,7 +451,6 @@ impl GroupMember {
     }
 }
 
-/// All subscribed topics.
 fn subscribed_topics(candidates: &[MemberSubscription]) -> Vec<String> {
     let subscribed: BTreeSet<&String> =
         candidates.iter().flat_map(|candidate| &candidate.subscription.topics).collect();

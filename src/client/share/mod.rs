@@ -90,7 +90,6 @@ pub struct AcquiredRange {
 /// The result of an acknowledgement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AckOutcome {
-    /// It is stored.
     Stored,
     /// It is invalid: another member has the record, or will get it.
     Invalid,
@@ -242,7 +241,7 @@ impl ShareConsumer {
 
     /// The member epoch, and the number of assigned partitions; `None` while it is not a member.
     pub fn membership(&self) -> Option<(i32, usize)> {
-        (self.epoch > 0).then(|| (self.epoch, self.assigned.len()))
+        (self.epoch > 0).then_some((self.epoch, self.assigned.len()))
     }
 
     /// Whether it holds no records, and several responses of each leader were empty.

@@ -6,7 +6,7 @@
 //!
 //! Invariant: a topic that cannot be read is reported, and does not hide the others.
 //!
-//! Not here: how records are paired (`picture/pipelines/record_pairs.rs`).
+//! Not here: how records are paired (`observer/pipelines/record_pairs.rs`).
 
 use super::CommandResult;
 use kafkarium_admin::format_table;

@@ -55,7 +55,6 @@ struct BrokerPort {
 /// One broker's end of a listener: the listener, and the broker's certificate there.
 #[derive(Debug, Clone)]
 pub struct ListenerEndpoint {
-    /// The listener.
     pub listener: Arc<ExtraListener>,
     cert_resolver: Option<Arc<CertResolver>>,
 }

@@ -192,7 +192,6 @@ impl BrokerHost {
         }
     }
 
-    /// The running brokers.
     pub fn running_brokers(&self) -> BTreeSet<BrokerId> {
         self.peers().running.keys().copied().collect()
     }

@@ -2,7 +2,7 @@
 //! `cluster.json` in the data folder keeps them, so that the same cluster starts again.
 //!
 //! Invariants: a broker keeps its directory id until a wipe. The number of log directories never falls. The first voters
-//! never change; later changes are in the metadata log. The file exists twice, with a checksum (`store/durable_file.rs`).
+//! never change; later changes are in the metadata log. The file exists twice, with a checksum (`storage/durable_file.rs`).
 //!
 //! Not here: the brokers' data.
 

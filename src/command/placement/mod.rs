@@ -56,10 +56,15 @@ pub enum PlacementGoal<'a> {
         /// Only leaders move.
         only_leaders: bool,
     },
-    /// A replication factor.
-    ReplicationFactor { topic: &'a str, count: usize },
+    ReplicationFactor {
+        topic: &'a str,
+        count: usize,
+    },
     /// These replicas.
-    Explicit { partitions: &'a [PartitionArg], to: &'a [BrokerId] },
+    Explicit {
+        partitions: &'a [PartitionArg],
+        to: &'a [BrokerId],
+    },
 }
 
 impl PlacementGoal<'_> {

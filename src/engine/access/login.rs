@@ -111,7 +111,6 @@ pub(super) struct AuthContext<'a> {
     pub now: Instant,
     /// Wall time, in milliseconds.
     pub wall_ms: i64,
-    /// The credentials.
     pub credentials: CredentialStore<'a>,
     /// `connections.max.reauth.ms`; 0: a login is valid for as long as the connection.
     pub max_reauth_ms: u64,

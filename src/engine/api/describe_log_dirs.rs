@@ -16,7 +16,6 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::{BrokerId, LogDir, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An unknown size.
 const UNKNOWN_SIZE: i64 = -1;
 
 /// The name of one of a broker's log directories.

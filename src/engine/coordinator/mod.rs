@@ -42,7 +42,6 @@ pub trait Coordinator: Debug + Clone {
     /// A coordinator of a partition that its broker has started to lead, with nothing loaded.
     fn new(cx: &Ctx, context: &CoordinatorContext, partition: CoordinatorPartition<Self::FollowUp>) -> Self;
 
-    /// Its partition.
     fn partition(&self) -> &CoordinatorPartition<Self::FollowUp>;
 
     /// Its partition, mutably.

@@ -145,7 +145,7 @@ impl ReplicaManager {
         for (index, entry) in partitions.iter().enumerate() {
             let replica = self.partitions.get_mut(&entry.partition).expect("a request waits for replicas that exist");
             let leader = replica.as_leader_mut().expect("a request waits for leaders");
-            leader.waits(entry.wait_for).insert(OffsetWait { offset: entry.offset, parked, index: index });
+            leader.waits(entry.wait_for).insert(OffsetWait { offset: entry.offset, parked, index });
         }
         if let Some(at) = deadline {
             self.timers.set(at, ReplicaTimer::Parked(parked));
@@ -212,7 +212,7 @@ impl ReplicaManager {
         for (index, entry) in request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done) {
             let leader = self.partitions.get_mut(&entry.partition).and_then(|replica| replica.as_leader_mut());
             if let Some(leader) = leader {
-                leader.waits(entry.wait_for).remove(&OffsetWait { offset: entry.offset, parked, index: index });
+                leader.waits(entry.wait_for).remove(&OffsetWait { offset: entry.offset, parked, index });
             }
         }
     }

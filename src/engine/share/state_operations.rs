@@ -34,7 +34,6 @@ pub enum ShareOperationKind {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ShareOperation {
     pub kind: ShareOperationKind,
-    /// The requests.
     pub requests: Vec<ShareStateRequest>,
 }
 

@@ -1,6 +1,6 @@
 //! Applies the newest metadata of the brokers to the observer's partitions.
 
-use super::super::rules::{self};
+use super::super::rules;
 use super::super::view::{EventKind, PartitionName};
 use super::Observer;
 use super::partition::{Liveness, ObservedPartition};

@@ -45,10 +45,10 @@ pub use broker::DiskUsage;
 pub use impact::LinkReport;
 
 use super::ledger::LedgerReport;
-use super::rules::{self, RuleChecker};
+use super::rules::RuleChecker;
 use super::view::{
     ActiveFault, BrokenRule, BrokerCard, BrokerState, Capabilities, ClockMode, ClusterView, EventKind, FaultChip,
-    LedgerView, PartitionName, PartitionSeverity, PartitionTotals, ViewChange, ViewRequest,
+    LedgerView, PartitionSeverity, PartitionTotals, ViewChange, ViewRequest,
 };
 use broker::ObservedBroker;
 use client_traffic::ClientTraffic;
@@ -57,9 +57,8 @@ use event_ring::{EventRing, NewClusterEvent};
 use impact::ObservedLink;
 use kafkarium_command::link_faults::Link;
 use kafkarium_engine::config::ClusterConfig;
-use kafkarium_engine::controller::configs;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{BrokerSnapshot, EventId, SnapshotScope};
+use kafkarium_engine::observe::{EventId, SnapshotScope};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use meter::SampleRing;
 use partition::{BrokerLiveness, Liveness, ObservedPartition};

@@ -22,7 +22,6 @@ pub struct AttachedStatus {
     pub last_response_age_ms: Option<u64>,
     /// The error of each address while no broker answers; empty otherwise.
     pub connection_errors: Vec<(String, String)>,
-    /// What is missing.
     pub missing: Vec<MissingData>,
     /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
     pub silent_from_start: Vec<BrokerId>,

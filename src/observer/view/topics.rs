@@ -159,7 +159,6 @@ pub struct PlacementRequest {
 /// An example of a placement: the controller chooses the first broker at random.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PlacementView {
-    /// The request.
     pub request: PlacementRequest,
     /// The replicas of each partition, the preferred leader first. Empty where `problem` is not.
     pub rows: Vec<Vec<BrokerId>>,

@@ -97,7 +97,6 @@ pub const LENIENT: &str = "LENIENT";
 pub struct RegistryUpdate<T> {
     /// The records, in their order.
     pub records: Vec<RegistryRecord>,
-    /// The response.
     pub response: T,
 }
 

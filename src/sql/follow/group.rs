@@ -47,7 +47,6 @@ struct OpenTransaction {
 /// The outcome of one poll.
 #[derive(Debug, PartialEq, Eq)]
 pub enum PollOutcome {
-    /// It continues.
     Continue,
     /// A transaction with this many records of the stream is committed.
     Committed(usize),

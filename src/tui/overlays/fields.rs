@@ -31,7 +31,6 @@ pub(super) struct FormField {
 /// The validation of a field's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FieldValidation {
-    /// It is valid.
     Valid,
     /// It is valid, and means this.
     Info(String),

@@ -246,7 +246,7 @@ impl<'a> Resender<'a> {
         let is_sent = partition_state.done.contains(offset);
         self.stats.checked += u64::from(!is_sent);
         let record = match !is_sent && self.config.query.matches(&to_tail_record(read)) {
-            true => self.to_origin_record(read),
+            true => self.build_origin_record(read),
             false => None,
         };
         if let Some(record) = &record {
@@ -261,7 +261,7 @@ impl<'a> Resender<'a> {
     }
 
     /// The record for its original topic. `None` if that is not known.
-    fn to_origin_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
+    fn build_origin_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let origin = match &self.config.to {
             Some(topic) => Some(DeadLetterOrigin { topic: topic.clone(), partition: None }),
             None => DeadLetterOrigin::from_record(&read.record),

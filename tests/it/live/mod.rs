@@ -694,7 +694,8 @@ fn a_broker_killed_right_after_the_start_does_not_get_its_leaders_back() {
 fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let folder = tempfile::tempdir().expect("a folder");
     start(folder.path(), Durability::Process).shut_down();
-    std::fs::write(folder.path().join("broker-2/store.redb"), "no database").expect("written");
+    let database = folder.path().join("broker-2/store.redb");
+    std::fs::remove_file(&database).and_then(|()| std::fs::create_dir(&database)).expect("a folder in its place");
     let data_location = DataLocation::Folder(folder.path().to_owned());
     let data = DataDir::open(&data_location).expect("a data folder");
     let options = ClusterOptions { first_port: 0, data_location, ..ClusterOptions::default() };

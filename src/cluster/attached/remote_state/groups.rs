@@ -24,7 +24,6 @@ use kafkarium_protocol::ids::{BrokerId, TopicId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// An unknown generation.
 const UNKNOWN_GENERATION: i32 = -1;
 /// How many rebalances are remembered of each group.
 const REBALANCES_MAX: usize = 16;

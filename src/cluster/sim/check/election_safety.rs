@@ -1,4 +1,4 @@
-//! ElectionSafety (`picture/rules/election_safety.rs`); and no voter of the quorum votes twice in an epoch, also after
+//! ElectionSafety (`observer/rules/election_safety.rs`); and no voter of the quorum votes twice in an epoch, also after
 //! restarts (Raft §5.2).
 //!
 //! A vote counts when it is synced on the voter's disk, because only then the voter responds.

@@ -1,4 +1,4 @@
-//! HighWatermarkMonotonic (`picture/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
+//! HighWatermarkMonotonic (`observer/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
 //! changes, and from time to time for all replicas of a broker.
 
 use crate::sim::check::Violation;

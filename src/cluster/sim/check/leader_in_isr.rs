@@ -1,4 +1,4 @@
-//! LeaderInIsr (`picture/rules/leader_in_isr.rs`): checked for every partition after each decision of the controller.
+//! LeaderInIsr (`observer/rules/leader_in_isr.rs`): checked for every partition after each decision of the controller.
 
 use crate::sim::check::Violation;
 use crate::sim::check::committed_metadata::CommittedMetadata;

@@ -1,4 +1,4 @@
-//! ValidIsrAndElr (`picture/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
+//! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
 //! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
 
 use crate::sim::check::Violation;

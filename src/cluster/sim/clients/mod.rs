@@ -87,7 +87,6 @@ pub struct ClientContext<'a> {
 pub struct SimClient {
     id: SimClientId,
     pub role: ClientRole,
-    /// Its connections.
     pub connections: ConnectionPool,
     /// Its process is paused; what arrives waits.
     pub is_paused: bool,

@@ -27,10 +27,10 @@ pub(in crate::sim) enum FaultScenario {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::sim) enum ScenarioPhase {
     /// Waits for another leader.
-    AwaitsNewLeader,
+    NewLeader,
     /// Waits for the old leader in the ISR.
-    AwaitsIsr,
-    AwaitsOldLeader,
+    Isr,
+    OldLeader,
 }
 
 impl FaultScenario {
@@ -78,20 +78,20 @@ impl FaultScenario {
             FaultScenario::StaleFollower { partition, leader, follower, phase } => {
                 let (partition, leader, follower) = (*partition, *leader, *follower);
                 match (*phase, event) {
-                    (ScenarioPhase::AwaitsNewLeader, EventKind::BecameLeader { partition: now, .. })
+                    (ScenarioPhase::NewLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker != leader =>
                     {
-                        *phase = ScenarioPhase::AwaitsIsr;
+                        *phase = ScenarioPhase::Isr;
                         false
                     }
-                    (ScenarioPhase::AwaitsIsr, EventKind::IsrChanged { partition: now, isr, .. })
+                    (ScenarioPhase::Isr, EventKind::IsrChanged { partition: now, isr, .. })
                         if *now == partition && isr.contains(&leader) && isr.len() > 1 =>
                     {
-                        *phase = ScenarioPhase::AwaitsOldLeader;
+                        *phase = ScenarioPhase::OldLeader;
                         stop_current_leader(injector, partition, leader, broker);
                         false
                     }
-                    (ScenarioPhase::AwaitsOldLeader, EventKind::BecameLeader { partition: now, .. })
+                    (ScenarioPhase::OldLeader, EventKind::BecameLeader { partition: now, .. })
                         if *now == partition && broker == leader =>
                     {
                         reconnect_follower(injector, leader, follower);
@@ -134,7 +134,7 @@ fn begin_stale_follower(
     }
     let back_ms = at_ms + injector.random_ms(50, 400);
     injector.inject(at_ms * 1_000 + 500, SimFault::Kill(leader), back_ms, SimFault::Start(leader));
-    FaultScenario::StaleFollower { partition, leader, follower, phase: ScenarioPhase::AwaitsNewLeader }
+    FaultScenario::StaleFollower { partition, leader, follower, phase: ScenarioPhase::NewLeader }
 }
 
 /// Stops or kills the present leader.

@@ -85,7 +85,6 @@ impl SimTrace {
         self.count
     }
 
-    /// The last lines.
     pub fn last_lines(&self) -> impl Iterator<Item = &str> {
         self.last.iter().map(String::as_str)
     }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the counts depend only on the run, so the same run gives the same views.
 //!
-//! Not here: applications (`picture/pipelines`).
+//! Not here: applications (`observer/pipelines`).
 
 use super::{World, wall_time};
 use kafkarium_engine::io::RequestToken;

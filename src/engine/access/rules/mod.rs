@@ -172,7 +172,6 @@ impl Authorization {
 
 /// The authorization rule of an API, implemented by the type of its request.
 pub(crate) trait AuthorizationRule {
-    /// Its response.
     type Response;
 
     /// Removes the parts that the client has no right to, before the handler runs.

@@ -181,7 +181,7 @@ impl PartitionLog {
             truncations: self.truncations,
             first_dirty: self.clean_end(),
             end,
-            high_watermark: high_watermark,
+            high_watermark,
             position: self.clean_end(),
             is_rewriting: false,
             offset_map: BTreeMap::new(),

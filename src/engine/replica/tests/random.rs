@@ -7,7 +7,6 @@ use crate::prng::Prng;
 use kafkarium_protocol::records;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A random run.
 struct RandomRun {
     world: World,
     prng: Prng,

@@ -1,6 +1,6 @@
 //! Clients: groups, transactions, and the producers and consumers of topics.
 //!
-//! Not here: how clients become applications (`picture/pipelines`).
+//! Not here: how clients become applications (`observer/pipelines`).
 
 pub mod client_traffic;
 pub(super) mod coordinators;

@@ -1,6 +1,6 @@
 //! The applications that write and read topics, from an observer's data.
 //!
-//! Not here: how clients become applications (`picture/pipelines`).
+//! Not here: how clients become applications (`observer/pipelines`).
 
 use super::super::Observer;
 use super::client_traffic::{ClientTraffic, LocalProcess};

@@ -17,7 +17,6 @@ pub(super) struct GroupsLayout {
     pub(super) list: Rect,
     /// The state of the group.
     pub(super) state: Rect,
-    /// Its members.
     pub(super) members: Rect,
     /// Its partitions.
     pub(super) lags: Rect,

@@ -51,7 +51,7 @@ mod tests {
     fn scores_survive_a_restart_and_merge_with_those_of_another_console() {
         let home = tempfile::tempdir().expect("a folder");
         let file = home.path().join("state/kafkarium/lessons");
-        assert_eq!(load(&file).iter().count(), 0);
+        assert_eq!(load(&file).len(), 0);
         let scores = |name: &str, score| -> LessonScores { [(Arc::from(name), score)].into_iter().collect() };
         save(&file, &scores("leader-failover", (2, 3))).expect("written");
         save(&file, &scores("compaction", (0, 0))).expect("written");

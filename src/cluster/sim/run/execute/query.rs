@@ -2,7 +2,7 @@
 //!
 //! Invariants: metadata is that of the broker that has applied most of it, or had before the last one stopped. The
 //! functions are those of a live cluster (`engine/controller/partition_health.rs`, `engine/group/offsets.rs`,
-//! `picture/pipelines`). The state of records comes from their consumers.
+//! `observer/pipelines`). The state of records comes from their consumers.
 
 use crate::sim::run::observer_feed;
 use crate::sim::world::{PowerState, SimNode, World, wall_time};
