@@ -3,7 +3,9 @@
 use super::*;
 use crate::ledger::RecordLoss;
 use crate::observation::partition::PartitionContribution;
-use crate::view::{ExplainSubject, PartitionSeverity, QuorumRole, RowSort, Severity, TopicSort, TopicsRequest};
+use crate::view::{
+    ExplainSubject, PartitionName, PartitionSeverity, QuorumRole, RowSort, Severity, TopicSort, TopicsRequest,
+};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use kafkarium_command::predicate::{ClusterMetric, ClusterQuery as _, PartitionMetric, ReplicaList};
@@ -16,7 +18,8 @@ use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupSnapshot, MemberSnapshot};
 use kafkarium_engine::io::LogInfo;
 use kafkarium_engine::observe::{
-    self, ElectionReason, Event, QuorumRole as Role, QuorumSnapshot, ReplicaRole, ReplicaSnapshot, TruncationReason,
+    self, BrokerSnapshot, ElectionReason, Event, QuorumRole as Role, QuorumSnapshot, ReplicaRole, ReplicaSnapshot,
+    TruncationReason,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{DirectoryId, LogId, TopicId};
