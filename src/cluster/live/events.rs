@@ -138,34 +138,32 @@ fn describe_host(event: &HostEvent) -> (&'static str, Value) {
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
 fn what_field(event: &HostEvent) -> String {
-    let id = |broker_json: &BrokerId| format!("BrokerId({broker_json})");
+    let id = |broker: &BrokerId| format!("BrokerId({broker})");
     let (name, fields) = match event {
-        HostEvent::BrokerStarting { broker: broker_json } => ("BrokerStarting", format!("broker: {}", id(broker_json))),
-        HostEvent::BrokerRunning { broker: broker_json } => ("BrokerRunning", format!("broker: {}", id(broker_json))),
-        HostEvent::BrokerStopping { broker: broker_json } => ("BrokerStopping", format!("broker: {}", id(broker_json))),
-        HostEvent::BrokerEnded { broker: broker_json, how } => {
+        HostEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
+        HostEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
+        HostEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
+        HostEvent::BrokerEnded { broker, how } => {
             let how = match how {
                 ExitReason::Stopped => "Stopped".to_owned(),
                 ExitReason::Killed => "Killed".to_owned(),
                 ExitReason::PowerLost => "PowerLost".to_owned(),
                 ExitReason::Crashed { message } => format!("Crashed {{ message: {message:?} }}"),
             };
-            ("BrokerEnded", format!("broker: {}, how: {how}", id(broker_json)))
+            ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
         }
-        HostEvent::Suspended { broker: broker_json } => ("Suspended", format!("broker: {}", id(broker_json))),
-        HostEvent::Resumed { broker: broker_json } => ("Resumed", format!("broker: {}", id(broker_json))),
-        HostEvent::Wiped { broker: broker_json } => ("Wiped", format!("broker: {}", id(broker_json))),
+        HostEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
+        HostEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
+        HostEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
         HostEvent::FaultBegan { sort, text, brokers } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
             let sort: String = fault_name(*sort).split('_').map(capitalized).collect();
             let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
             ("FaultBegan", format!("sort: {sort}, text: {text:?}, brokers: [{brokers}]"))
         }
-        HostEvent::FaultEnded { text, broker: broker_json } => {
-            let broker_json = broker_json
-                .as_ref()
-                .map_or_else(|| "None".to_owned(), |broker_json| format!("Some({})", id(broker_json)));
-            ("FaultEnded", format!("text: {text:?}, broker: {broker_json}"))
+        HostEvent::FaultEnded { text, broker } => {
+            let broker = broker.as_ref().map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
+            ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
         }
         HostEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
         HostEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),

@@ -71,6 +71,7 @@ fn all_records(server: &ServerProcess, topic: &str) -> Vec<Vec<ConsumedRecord>> 
 }
 
 /// Writes records of so many bytes, in turn to every partition, some of them in transactions that are aborted.
+/// Their timestamps are years old, so the topic needs `retention.ms=-1`.
 fn write_transactions(server: &ServerProcess, topic: &str, count: i32, bytes: usize) {
     let mut config = client_config(server);
     config.set("transactional.id", "writer").set("compression.type", "lz4").set("linger.ms", "5");
@@ -173,7 +174,7 @@ fn committed_offsets(server: &ServerProcess, group: &str) -> Vec<(i32, i64)> {
 #[test]
 fn a_group_reads_the_same_next_though_records_were_left_out() {
     let (prod, local) = (single_broker(), single_broker());
-    prod.ctl("topic create orders --partitions 3 --replicas 1");
+    prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1");
     write_transactions(&prod, "orders", 900, 10);
     let offsets: Vec<(i32, i64)> = vec![(0, 100), (1, 7), (2, 300)];
     let file = prod.folder().join("offsets.csv");
@@ -216,7 +217,7 @@ fn a_group_reads_the_same_next_though_records_were_left_out() {
 #[test]
 fn a_following_copy_keeps_group_offsets_in_sync() {
     let (prod, local) = (single_broker(), single_broker());
-    prod.ctl("topic create orders --partitions 3 --replicas 1");
+    prod.ctl("topic create orders --partitions 3 --replicas 1 --config retention.ms=-1");
     write_transactions(&prod, "orders", 90, 10);
     let read_on =
         |count: &str| run(&["consume", "orders", "-b", &prod.bootstrap(), "--group", "billing", "--max", count], 0);
