@@ -10,6 +10,7 @@ use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaS
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::*;
 use kafkarium_client::{Client, RequestResult};
 use kafkarium_command::parse_line;
@@ -45,13 +46,13 @@ fn run_script(line: &str, responses: Vec<Response>) -> (Reply, ScriptedTransport
 fn expect_done(reply: Reply) -> (String, Value) {
     match reply {
         Reply::Done { text, data } => (text, data),
-        Reply::Failed { reason: expect_failure, .. } => panic!("failed: {expect_failure}"),
+        Reply::Failed { reason, .. } => panic!("failed: {reason}"),
     }
 }
 
 fn expect_failure(reply: Reply) -> String {
     match reply {
-        Reply::Failed { reason: expect_failure, .. } => expect_failure,
+        Reply::Failed { reason, .. } => reason,
         Reply::Done { text, .. } => panic!("done: {text}"),
     }
 }
@@ -304,4 +305,35 @@ fn a_polled_command_ends_at_its_deadline() {
     }
     assert_eq!(expect_failure(runner.reply.expect("it has ended")), "orders-1: LEADER_NOT_AVAILABLE");
     assert!((5_000..5_200).contains(&now_ms));
+}
+
+#[test]
+fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
+    let commit = |errors: &[ErrorCode]| {
+        let responses = errors.iter().flat_map(|error| {
+            let coordinator = find_coordinator_response::Coordinator::default().with_node_id(BrokerId(1));
+            let partition = OffsetCommitResponsePartition::default().with_error_code(error.code());
+            let topic = OffsetCommitResponseTopic::default().with_partitions(vec![partition]);
+            [
+                Response::FindCoordinator(FindCoordinatorResponse::default().with_coordinators(vec![coordinator])),
+                Response::OffsetCommit(OffsetCommitResponse::default().with_topics(vec![topic])),
+            ]
+        });
+        let mut script = ScriptedTransport { responses: responses.collect(), requests: Vec::new(), waits: 0 };
+        let generation = std::cell::Cell::new(0);
+        let membership = || {
+            generation.set(generation.get() + 1);
+            groups::topic_lock::GroupMembership { member: "a".to_owned(), generation: generation.get() }
+        };
+        let offsets = [(kafkarium_client::metadata::TopicPartition::new("orders", 0), (0, String::new()))].into();
+        let result = groups::offsets::commit_as_member("copy", &offsets, membership, &mut script);
+        let generations = script.requests.iter().filter_map(|(_, request)| match request {
+            Request::OffsetCommit(request) => Some(request.generation_id_or_member_epoch),
+            _ => None,
+        });
+        (result.is_ok(), generations.collect::<Vec<_>>())
+    };
+    let rebalance = [ErrorCode::RebalanceInProgress, ErrorCode::IllegalGeneration, ErrorCode::None];
+    assert_eq!(commit(&rebalance), (true, vec![1, 2, 3]));
+    assert_eq!(commit(&[ErrorCode::UnknownMemberId, ErrorCode::None]), (false, vec![1]), "a removed member stops");
 }

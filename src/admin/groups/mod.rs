@@ -253,7 +253,13 @@ fn commit_with_metadata<'a>(
         .with_topics(topics.into_iter().map(topic).collect());
     let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetCommit, request)?;
     let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
-    partitions.try_for_each(|partition| check_error(name, partition.error_code, None))
+    partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
+        // The member joins the next generation meanwhile.
+        error @ (ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) if membership.is_some() => {
+            Err(AdminError::retriable(format!("{name}: {error}")))
+        }
+        _ => check_error(name, partition.error_code, None),
+    })
 }
 
 fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {

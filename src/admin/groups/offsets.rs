@@ -105,14 +105,15 @@ fn try_fetch_stable(
     Ok(Some(offsets))
 }
 
-/// Commits offsets and their metadata as a member of a group.
+/// Commits offsets and their metadata as a member of a group. A rebalance changes the generation, so each attempt calls
+/// `membership`.
 ///
 /// # Errors
 /// Why they were not committed.
 pub fn commit_as_member(
     group: &str,
     offsets: &OffsetsAndMetadata,
-    membership: &GroupMembership,
+    membership: impl Fn() -> GroupMembership,
     transport: &mut dyn Transport,
 ) -> Result<(), String> {
     let result = with_retries(transport, |transport| {
@@ -120,7 +121,7 @@ pub fn commit_as_member(
         let offsets = offsets
             .iter()
             .map(|(at, (offset, metadata))| (at.topic.as_str(), at.partition, *offset, metadata.as_str()));
-        commit_with_metadata(group, offsets, Some(membership), coordinator, transport)
+        commit_with_metadata(group, offsets, Some(&membership()), coordinator, transport)
     });
     result.map_err(|error| error.into_message(transport))
 }

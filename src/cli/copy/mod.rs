@@ -418,6 +418,6 @@ fn store_start_offsets(
     if notes.is_empty() {
         return Ok(());
     }
-    offsets::commit_as_member(&plan.name, &notes, &lock.claim.membership(), &mut to.retrying_transport()?)
+    offsets::commit_as_member(&plan.name, &notes, || lock.claim.membership(), &mut to.retrying_transport()?)
         .map_err(failed_error)
 }
