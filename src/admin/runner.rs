@@ -42,7 +42,7 @@ impl Transport for Replay<'_> {
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
         match self.steps.next() {
             Some(ReplayStep::Response(response)) => return Ok((**response).clone()),
-            Some(ReplayStep::Waited) => panic!("a command asks the same when it is told the same"),
+            Some(ReplayStep::Waited) => panic!("the same responses lead to the same requests"),
             None => _ = self.next_action.get_or_insert(NextAction::Send(to, Box::new(request))),
         }
         Err("it has not been asked yet".to_owned())

@@ -34,7 +34,7 @@ pub fn list() -> CliResult {
 /// Hunts mutants on so many seeds each, in worlds like `template`.
 ///
 /// # Errors
-/// If one was not found, or nobody reads what is told.
+/// If a mutant was not found, or the output is closed.
 pub fn run(
     selected: &[Mutant],
     template: SimOptions,

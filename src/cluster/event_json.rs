@@ -139,7 +139,7 @@ fn damage(kind: &EventKind, name: impl Fn(&PartitionId) -> String) -> (&'static 
             "leads_with_loss",
             json!({"partition": name(partition), "from": from, "until": until, "is_certain": is_certain}),
         ),
-        _ => unreachable!("only damage is told here"),
+        _ => unreachable!("only damage events reach this match"),
     }
 }
 

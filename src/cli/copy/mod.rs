@@ -3,7 +3,7 @@
 //! Invariants: each record is written once, however often the copy is interrupted and resumed. The command changes nothing else: an existing topic
 //! keeps its settings, and a group with members keeps its offsets.
 //!
-//! Not here: which topics and records are copied (`plan`), reading and writing (`cluster::workload::transfer`).
+//! Not here: which topics and records are copied (`plan`), reading and writing (`workload::transfer`).
 
 mod changes;
 mod groups;

@@ -400,7 +400,7 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     assert_eq!(start(&mut harness), 10, "nobody has asked");
     harness.predicates = vec![claim(1, "log-start orders-0 = 49")];
     harness.poller.set_scope(harness.scope());
-    assert!(!harness.poller.is_settled(&harness.scope()), "whoever wants to know waits for the answer");
+    assert!(!harness.poller.is_settled(&harness.scope()), "the poller waits for the response");
     harness.advance(100);
     assert!(harness.poller.is_settled(&harness.scope()));
     assert_eq!(start(&mut harness), 49);

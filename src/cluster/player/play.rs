@@ -407,7 +407,7 @@ mod tests {
         let texts =
             |passage: &[ShownPart]| -> Vec<String> { passage.iter().map(|passage| format!("{passage:?}")).collect() };
         let unnumbered = |passage: Vec<ShownPart>| texts(&passage).iter().map(|text| text.len()).collect::<Vec<_>>();
-        assert_eq!(unnumbered(passage), unnumbered(play(LESSON).0), "whoever watches sees the same");
+        assert_eq!(unnumbered(passage), unnumbered(play(LESSON).0), "a watched run has the same events");
         let (passage, mismatch, _) = play(&with_aside.replace("alive is 1.", "alive is 2."));
         assert_eq!(mismatch.map(|mismatch| (mismatch.line, mismatch.actual)), Some((21, "alive is 1.".to_owned())));
         assert_eq!(passage.len(), 4, "the beat before it is not told");

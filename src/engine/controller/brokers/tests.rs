@@ -128,7 +128,7 @@ fn changes_of_many_partitions_are_spread_over_steps() {
     cluster.expire_broker(1);
     assert_eq!((cluster.last_decision.records.len(), has_1(&cluster)), (3, 7));
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "it is in ISRs still");
-    assert!(cluster.healthy_heartbeat(1).is_fenced, "it is told so all the same");
+    assert!(cluster.healthy_heartbeat(1).is_fenced, "the response says that it is fenced");
     assert_eq!(cluster.register(1, epoch).error, ErrorCode::OperationNotAttempted);
     assert_eq!(cluster.request_isr(partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica);
     for _ in 0..3 {

@@ -157,7 +157,7 @@ fn a_session_returns_only_changed_partitions() {
     let reply = world.fetch_response(1, token).expect("an answer");
     assert_eq!(partition_indexes(&reply), [0]);
     let again = world.fetch_now(1, fetch((id, 3), &[]));
-    assert_eq!(partition_indexes(&again), [0], "whoever does not tell a new position gets the records again");
+    assert_eq!(partition_indexes(&again), [0], "a fetch without a new offset returns the records again");
     let after = world.fetch_now(1, fetch((id, 4), &[(0, 1)]));
     assert_eq!(partition_indexes(&after), [0_i32; 0]);
 }

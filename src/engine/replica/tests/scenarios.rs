@@ -76,7 +76,7 @@ fn too_few_in_sync_replicas_refuse_a_write_and_freeze_the_high_watermark() {
     assert_eq!(error_code(world.produce_response(1, one)), Some(ErrorCode::None));
     assert_eq!((world.replica(1).persisted_end, world.replica(1).high_watermark), (1, 0));
     let events = world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
-    assert_eq!(events, 1, "a producer that tries again and again is told of once");
+    assert_eq!(events, 1, "the retries of a producer cause one event");
     world.set_config("min.insync.replicas", "1");
     assert_eq!(world.replica(1).high_watermark, 1, "the new minimum lets it go on");
 }
