@@ -9,8 +9,8 @@
 mod cluster;
 
 use cluster::ClusterSize;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleBackend};
 use kafkarium_tui::commands;
 use kafkarium_tui::draw::draw;

@@ -6,23 +6,16 @@
 //!
 //! Not here: connections, API versions and clocks. An implementation of [`Transport`] has them.
 #![forbid(unsafe_code)]
-// Only the pure core bans clocks, threads and hash tables.
-#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 pub mod acls;
-pub mod client_config;
 mod configs;
 pub mod groups;
-pub mod net;
 mod partitions;
-pub mod probe;
 mod quorum;
 mod quotas;
 pub mod reassignment;
 pub mod rights;
 pub mod runner;
-pub mod scram_users;
-pub mod tcp_transport;
 #[cfg(test)]
 mod tests;
 pub mod topic_copy;
@@ -36,19 +29,13 @@ use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::values::pluralize;
 use kafkarium_command::{
-    Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand, UserCommand,
+    Command, ConfigCommand, CredentialCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand,
+    UserCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use net::blocking::BlockingConnection;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
-/// Wall time, in milliseconds since 1970 UTC.
-pub fn wall_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
-}
+use std::time::Duration;
 
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
@@ -68,15 +55,14 @@ pub trait Transport {
         false
     }
 
-    /// The missing right behind an authorization error of the last response, and how to get it; `words` name the resource. `None`: it is unknown.
+    /// The missing right behind an authorization error of the last response, and how to get it; `message` names the resource. `None`: it is unknown.
     fn explain_denial(&self, _error: ErrorCode, _message: &str) -> Option<String> {
         None
     }
 
-    /// A connection for the requests about SCRAM users.
-    /// `None`: there is none, as in a simulated cluster.
-    fn open_blocking(&mut self) -> Option<Result<BlockingConnection, String>> {
-        None
+    /// Lists or removes SCRAM users.
+    fn run_scram_command(&mut self, _command: &CredentialCommand) -> Reply {
+        Reply::failed("a simulated cluster has no SCRAM users")
     }
 
     /// The options with which Kafka's own tools reach the cluster. `None`: they cannot reach it.
@@ -89,9 +75,9 @@ pub trait Transport {
         true
     }
 
-    /// The wall time at the cluster, in milliseconds since 1970. A simulated cluster has its own.
-    fn wall_ms(&self) -> i64 {
-        wall_ms()
+    /// The wall time at the cluster, in milliseconds since 1970. `None`: this transport has no clock.
+    fn wall_ms(&self) -> Option<i64> {
+        None
     }
 }
 
@@ -129,7 +115,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Group(command) => return Some(groups::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
-        Command::User(UserCommand::Scram(command)) => return Some(scram_users::run_users(command, transport)),
+        Command::User(UserCommand::Scram(command)) => return Some(transport.run_scram_command(command)),
         Command::Quota(command) => return Some(quotas::run(command, transport)),
         _ => return None,
     };
@@ -250,7 +236,8 @@ fn metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<Metada
     }
 }
 
-fn text(text: &str) -> StrBytes {
+/// A text as the string type of Kafka's messages.
+pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 

@@ -1,13 +1,11 @@
-//! The right that a request needs, and the command that grants it.
+//! The right that a request needs.
 //!
 //! The source is the table “Operations and Resources on Protocols” in Kafka's documentation of authorization. A broker
 //! reports only the type of the refused resource, so its name comes from the request.
 //!
-//! Not here: the rules of access.
+//! Not here: the rules of access, and the messages for users (`net/denial.rs`).
 
 use super::Transport;
-use super::net::account::CredentialSource;
-use super::net::config::ConnectionConfig;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_protocol::codec::{Request, Response};
@@ -57,7 +55,7 @@ impl Resource {
     }
 
     /// Kafka's error code for a missing right on it.
-    fn authorization_error(&self) -> ErrorCode {
+    pub fn authorization_error(&self) -> ErrorCode {
         match self {
             Resource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
             Resource::Group(_) => ErrorCode::GroupAuthorizationFailed,
@@ -68,7 +66,7 @@ impl Resource {
 }
 
 /// A word, quoted for a shell if needed.
-fn shell_quote(word: &str) -> String {
+pub fn shell_quote(word: &str) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/=".contains(letter);
     if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
@@ -112,40 +110,11 @@ impl AccessRight {
     pub fn to_join(group: &str) -> AccessRight {
         AccessRight::new("Read", Resource::Group(group.to_owned()))
     }
-
-    /// The command of Kafka's own tool that grants it.
-    pub fn grant_command(&self, access: &ConnectionConfig) -> String {
-        let AccessRight { operation, resource } = self;
-        let principal = shell_quote(&format!("User:{}", user(access).unwrap_or("NAME")));
-        let (server, options) = (access.kafka_tool_options(), resource.kafka_acls_options());
-        format!(
-            "kafka-acls.sh --bootstrap-server {server} --add --allow-principal {principal} --operation {operation} {options}"
-        )
-    }
-
-    /// An error message that names the missing right and how to get it.
-    pub fn denial_message(&self, access: &ConnectionConfig) -> String {
-        let principal = user(access).unwrap_or("this user");
-        let code = self.resource.authorization_error();
-        format!(
-            "{principal} lacks the right {self} ({code}). An administrator gives it:\n  {}",
-            self.grant_command(access)
-        )
-    }
 }
 
 impl fmt::Display for AccessRight {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} on {}", self.operation, self.resource)
-    }
-}
-
-/// Our user name, if it is known here: only the cluster knows the user of a token or a certificate.
-fn user(access: &ConnectionConfig) -> Option<&str> {
-    match access.account.as_deref().map(|account| &account.source) {
-        Some(CredentialSource::Password { user, is_delegation_token: false, .. }) => Some(user),
-        None if access.tls.is_none() => Some("ANONYMOUS"),
-        _ => None,
     }
 }
 
@@ -266,20 +235,6 @@ pub fn denied_right(request: &Request, error: ErrorCode, message: &str) -> Optio
 /// Whether a message reports a missing right.
 pub fn mentions_denial(message: &str) -> bool {
     message.contains("_AUTHORIZATION_FAILED")
-}
-
-/// The error of a producer or consumer of a topic, with the missing right by its name: on the topic, or on its group if it has one. An error about
-/// the cluster, when a producer may not write to a topic, concerns its producer id (KIP-679), not its user.
-pub fn explain_denial(reason: String, of_topic: AccessRight, group: Option<&str>, access: &ConnectionConfig) -> String {
-    let position = |error: ErrorCode| reason.find(error.name());
-    let of_group =
-        group.and_then(|group| Some((position(ErrorCode::GroupAuthorizationFailed)?, AccessRight::to_join(group))));
-    let in_topic =
-        position(ErrorCode::TopicAuthorizationFailed).or_else(|| position(ErrorCode::ClusterAuthorizationFailed));
-    match of_group.or_else(|| Some((in_topic?, of_topic))) {
-        Some((position, missing)) => format!("{}{}", &reason[..position], missing.denial_message(access)),
-        None => reason,
-    }
 }
 
 /// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.

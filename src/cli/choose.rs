@@ -4,7 +4,7 @@
 
 use super::clusters::cluster_rows;
 use super::exit::{CliError, ExitStatus};
-use kafkarium_admin::client_config::clusters::ClustersFile;
+use kafkarium_net::client_config::clusters::ClustersFile;
 use std::io::{self, BufRead, Write};
 
 /// The name of the cluster that is chosen; `None`: the one at the usual address, which is offered last. Where no cluster has a name nobody is asked.

@@ -1,15 +1,15 @@
 //! `kafkarium clusters …`: the names of clusters, and the test of a connection.
 //!
-//! Not here: the file (`kafkarium_admin::client_config::clusters`) and the steps of a test (`kafkarium_admin::probe`).
+//! Not here: the file (`kafkarium_net::client_config::clusters`) and the steps of a test (`kafkarium_net::probe`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::{Args, Subcommand};
-use kafkarium_admin::client_config::ConnectOptions;
-use kafkarium_admin::client_config::clusters::{self, ClusterEntry};
-use kafkarium_admin::probe::{self, ProbeResult};
 use kafkarium_command::values::Setting;
+use kafkarium_net::client_config::ConnectOptions;
+use kafkarium_net::client_config::clusters::{self, ClusterEntry};
+use kafkarium_net::probe::{self, ProbeResult};
 use serde_json::json;
 
 /// Arguments of `clusters`.

@@ -2,21 +2,21 @@
 //! cluster and the topic exist.
 //!
 //! Not here: the commands (`topics`, `produce`, `consume`, `clusters`), and the meaning of a client configuration
-//! (`kafkarium_admin::client_config`).
+//! (`kafkarium_net::client_config`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
-use kafkarium_admin::client_config::clusters::ClustersFile;
-use kafkarium_admin::client_config::{ClientProperties, ConnectOptions};
-use kafkarium_admin::net::config::ConnectionConfig;
-use kafkarium_admin::rights::{self, AccessRight};
-use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_admin::rights::AccessRight;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::{Command, Reply};
+use kafkarium_net::client_config::clusters::ClustersFile;
+use kafkarium_net::client_config::{ClientProperties, ConnectOptions};
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::path::PathBuf;
@@ -261,9 +261,7 @@ impl ConnectionArgs {
     /// A client's failure, with the right that is missing by its name if it is one.
     pub fn explain_missing_acl(&self, failure: CliError, of_topic: AccessRight, group: Option<&str>) -> CliError {
         match self.connection_config() {
-            Ok(access) => {
-                CliError { reason: rights::explain_denial(failure.reason, of_topic, group, &access), ..failure }
-            }
+            Ok(access) => CliError { reason: access.explain_denial(failure.reason, of_topic, group), ..failure },
             Err(_) => failure,
         }
     }

@@ -8,11 +8,11 @@
 use super::exit::{CliError, ExitStatus};
 use super::{output, ports};
 use clap::Args;
-use kafkarium_admin::net::config::RegistryConfig;
 use kafkarium_client::secret::Secret;
 use kafkarium_cluster::live::{HttpsConfig, LiveCluster};
 use kafkarium_command::values::pluralize;
 use kafkarium_http::HttpServer;
+use kafkarium_net::config::RegistryConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};

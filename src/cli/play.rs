@@ -13,14 +13,13 @@ use super::http::{HttpArgs, RegistryArgs};
 use super::input::TextFile;
 use super::output;
 use clap::Args;
+use kafkarium_cluster::attached::{AttachedLessonHost, NodeCommand, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::LiveBackend;
 use kafkarium_cluster::live::LiveCluster;
+use kafkarium_cluster::live::{LiveHost, LiveLesson};
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability, ListenerOptions};
-use kafkarium_cluster::player::{
-    self, AttachedLessonHost, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, LiveHost, LiveLesson,
-    NodeCommand, SimHost, unplayable_reason,
-};
+use kafkarium_cluster::player::{self, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_cluster::sim::backend::SimBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
@@ -117,7 +116,7 @@ impl PlayArgs {
 
     fn start_host(&self, lesson: &Lesson) -> Result<LessonCluster, CliError> {
         if !self.live {
-            return Ok(LessonCluster { host: Box::new(SimHost::from_lesson(lesson)), cluster: None });
+            return Ok(LessonCluster { host: Box::new(initial_timeline(lesson)), cluster: None });
         }
         if lesson.plan.is_some() {
             return Err(CliError::new(
@@ -216,7 +215,7 @@ impl PlayArgs {
             let _http = listener.map(|listener| listener.serve_cluster(cluster)).transpose()?;
             let _registry =
                 self.registry.bind(&self.http)?.map(|listener| listener.serve_schemas(cluster)).transpose()?;
-            let backend = LiveBackend::open(cluster)?.with_lesson(Box::new(LiveLesson::open(lesson, cluster.clone())?));
+            let backend = LiveBackend::open(cluster)?.with_lesson(LiveLesson::open(lesson, cluster.clone())?);
             return run::run(LessonBackend::new(backend), console).map(|_| ()).map_err(CliError::from);
         }
         // After the lesson its reader can use the cluster.
@@ -343,7 +342,7 @@ fn is_moved(file: &str, text: &str, old: &str, now: &str) -> bool {
 fn update_outputs(lesson: Lesson) -> CliResult {
     let file = lesson.file.clone();
     let before = lesson.source.clone();
-    let mut host = SimHost::from_lesson(&lesson);
+    let mut host = initial_timeline(&lesson);
     let mut player = LessonPlayer::updating(Arc::new(lesson));
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
         return Err(CliError::new(ExitStatus::Failed, mismatch.to_string()));

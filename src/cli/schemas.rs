@@ -5,7 +5,7 @@
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, ExitStatus};
 use clap::Args;
-use kafkarium_admin::net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_net::config::{ConnectionConfig, RegistryConfig};
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 

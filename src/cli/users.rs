@@ -3,16 +3,16 @@
 //! Invariant: a password comes from standard input or a file, never from the command line, which other users of the
 //! machine can read.
 //!
-//! Not here: the requests (`kafkarium_admin::scram_users`).
+//! Not here: the requests (`kafkarium_net::scram_users`).
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
 use super::remote_args::RemoteArgs;
 use clap::{Subcommand, ValueEnum};
-use kafkarium_admin::scram_users::{self, DEFAULT_ITERATIONS};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::{Command, CredentialCommand, UserCommand};
+use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_observer::view::NewPassword;
 use std::io::{IsTerminal, Read};
 use std::num::NonZeroU32;
@@ -97,6 +97,6 @@ impl UsersArgs {
         self.cluster.check_writable()?;
         let password = read_password(password_file.as_ref())?;
         let new = NewPassword { user: name.clone(), mechanism: mechanism.mechanism(), password };
-        output::print_reply(scram_users::run_set_password(&new, *iterations, &mut self.cluster.connect()?), self.output)
+        output::print_reply(self.cluster.connect()?.set_password(&new, *iterations), self.output)
     }
 }

@@ -4,7 +4,7 @@
 //! Invariants: a broker that answers is used again, because the best address may come first in the list. Each request
 //! moves on by at most one address, so connections that end in a regular rhythm do not always lead to the same broker.
 //!
-//! Not here: the addresses and the connections. `admin/net/mod.rs` has those over TCP,
+//! Not here: the addresses and the connections. `net/driver.rs` has those over TCP,
 //! `cluster/sim/clients/connections.rs` the simulated ones.
 
 /// Where a client is in its addresses.

@@ -9,10 +9,10 @@
 
 use super::options::{ClusterOptions, ListenerOptions};
 use crate::security::cert_resolver::ClientAuth;
-use kafkarium_admin::client_config::SecurityProtocol;
-use kafkarium_admin::net::address::Address;
 use kafkarium_command::values::Setting;
 use kafkarium_engine::access::SaslMechanism;
+use kafkarium_net::address::Address;
+use kafkarium_net::client_config::SecurityProtocol;
 
 /// The settings that are read here.
 const LISTENERS: &str = "listeners";

@@ -6,10 +6,10 @@
 
 use crate::racks::Racks;
 use crate::security::cert_resolver::ClientAuth;
-use kafkarium_admin::client_config::SecurityProtocol;
 use kafkarium_command::values::{ByteSize, Setting, Speed};
 use kafkarium_engine::access::SaslMechanism;
 use kafkarium_engine::config::Timing;
+use kafkarium_net::client_config::SecurityProtocol;
 use kafkarium_protocol::ids::{BrokerId, LogDir};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;

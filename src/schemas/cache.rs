@@ -8,9 +8,9 @@
 
 use super::{Json, Schema, SchemaReference, SchemaSource, wire};
 use bytes::Bytes;
-use kafkarium_admin::net::config::{ConnectionConfig, RegistryConfig};
-use kafkarium_admin::net::http;
 use kafkarium_client::consumer::ConsumerRecord;
+use kafkarium_net::config::{ConnectionConfig, RegistryConfig};
+use kafkarium_net::http;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

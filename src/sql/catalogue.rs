@@ -5,8 +5,8 @@
 //! together.
 
 use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
-use kafkarium_admin::tcp_transport::TcpTransport;
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
+use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,8 +6,8 @@
 
 use super::lock;
 use super::system_tables::{EventSource, RowSources, SystemTable, TABLES};
-use kafkarium_admin::net::config::ConnectionConfig;
-use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::tcp_transport::TcpTransport;
 use rusqlite::types::{Null, Value as Cell};
 use rusqlite::vtab::{
     Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Module, VTab, VTabConnection, VTabCursor, VTabKind,

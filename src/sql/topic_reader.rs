@@ -4,10 +4,10 @@
 
 use super::monitor::QueryMonitor;
 use super::range::ScanRange;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_client::consumer::{Consumer, ConsumerBatch, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::{self, Record};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,12 +4,12 @@
 //! The amount of waiting data is bounded.
 
 use bytes::Bytes;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
-use kafkarium_admin::wall_ms;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{Transaction, TransactionOutcome, TransactionalProducer};
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::wall_ms;
 use kafkarium_text::{OrderedFields, from_hex};
 use kafkarium_workload::any_consumer::new_member_id;
 use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_with, largest_record, transfer_producer};

@@ -1,12 +1,12 @@
-//! Clients that the program runs itself: the demo workload, loads, single reads and writes, and live tails. All of them use TCP, like any client.
+//! Clients that the program runs itself: the demo workload, loads, single reads and writes, and live tails.
 //!
-//! A [`Workload`] is a handle on tasks of a small runtime that its host provides. The [`ledger`](kafkarium_observer::ledger) tracks the records of loads.
+//! They are state machines, which the simulator drives too. Only `tasks` ([`Workload`]) and [`transfer`] use sockets.
+//! The [`ledger`](kafkarium_observer::ledger) tracks the records of loads.
 //!
 //! Invariants: the number of records in flight is bounded, so a cluster that is down does not fill the memory. A load waits for its consumers, so
-//! that every record is tracked. While the cluster is paused nothing is produced, and with a lower speed less. Each task ends when it is stopped or
-//! the handle is dropped.
+//! that every record is tracked. While the cluster is paused nothing is produced, and with a lower speed less.
 //!
-//! Not here: the protocol (`client`), connections (`dial`), the fate of records (`ledger`).
+//! Not here: the protocol (`client`), connections (`net`), the fate of records (`ledger`).
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
@@ -15,15 +15,15 @@ pub mod any_consumer;
 pub mod commands;
 pub mod consumers;
 mod demo;
-mod existing_records;
 pub mod load;
 mod one_shot;
 mod open_transaction;
 mod pacer;
 mod share_member;
 mod source;
-mod tail;
+#[cfg(not(target_family = "wasm"))]
 mod tasks;
+#[cfg(not(target_family = "wasm"))]
 pub mod transfer;
 
 pub use demo::{
@@ -36,296 +36,16 @@ pub use one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, records_reply, 
 pub use pacer::{ClockSpeed, RatePacer};
 pub use source::RecordSource;
 
-use kafkarium_admin::net::address::Address;
-use kafkarium_admin::net::config::{ConnectionConfig, RegistryConfig};
-use kafkarium_admin::wall_ms;
-use kafkarium_command::{Acks, DisplayRecord, ProduceDraft, ProduceOptions};
-use kafkarium_observer::ledger::{Ledger, LedgerReport, LoadId};
-use kafkarium_observer::view::{ReadRequest, TailBatch, TailId};
-use kafkarium_schemas::cache::SchemaCache;
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+#[cfg(not(target_family = "wasm"))]
+pub use tasks::Workload;
+
+use kafkarium_command::Acks;
 use std::time::Duration;
-use tail::TailReader;
-use tasks::consumer::ConsumerTask;
-use tasks::load::LoadTask;
-use tasks::mover::MoverTask;
-use tokio::runtime::Handle;
-use tokio::task::AbortHandle;
 
 /// The name of the demo workload among the loads.
 pub const DEMO: &str = "demo";
 /// After this long without success a command that writes or reads gives up.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Consistent after every operation, even if a thread panicked.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// The access to a cluster without TLS. Before its addresses are known, no broker answers.
-fn plaintext_config(servers: &str) -> ConnectionConfig {
-    let nowhere = || vec![Address { host: servers.to_owned(), port: 0 }];
-    ConnectionConfig::from_addresses(Address::parse_list(servers).unwrap_or_else(|_| nowhere()), one_shot::CLIENT_ID)
-}
-
-/// What all tasks share.
-#[derive(Debug)]
-struct WorkloadShared {
-    /// How the cluster is reached.
-    access: Mutex<ConnectionConfig>,
-    /// The schemas of its records.
-    schemas: Mutex<Option<Arc<SchemaCache>>>,
-    ledger: Mutex<Ledger>,
-    speed: Mutex<ClockSpeed>,
-    /// Cluster time, for the ledger.
-    clock_ms: Mutex<u64>,
-    /// The session timeout of members of groups, in milliseconds.
-    session_timeout_ms: u32,
-    /// Background consumers, by their names: the demo's, and those that commands started.
-    readers: Mutex<BTreeMap<String, ConsumerTask>>,
-}
-
-impl WorkloadShared {
-    /// How a client of this name reaches the cluster.
-    fn access(&self, client_id: &str) -> ConnectionConfig {
-        ConnectionConfig { client_id: client_id.to_owned(), ..lock(&self.access).clone() }
-    }
-
-    fn schemas(&self) -> Option<Arc<SchemaCache>> {
-        lock(&self.schemas).clone()
-    }
-}
-
-/// The handle of the background producers, consumers and tails that the program runs on a cluster.
-#[derive(Debug)]
-pub struct Workload {
-    runtime: Handle,
-    shared: Arc<WorkloadShared>,
-    loads: Mutex<BTreeMap<String, LoadTask>>,
-    tails: Mutex<BTreeMap<TailId, TailReader>>,
-    /// Moves of partitions that continue after their command.
-    movers: Mutex<Vec<MoverTask>>,
-    last_id: Mutex<u64>,
-    /// Distinguishes loads from those of earlier runs, whose records may still exist.
-    run_id: u64,
-}
-
-impl Workload {
-    /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that speaks plain text, such as our own.
-    /// Otherwise as [`Workload::with_config`].
-    pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> Workload {
-        Workload::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
-    }
-
-    /// How a client of this name reaches the cluster.
-    pub fn access(&self, client_id: &str) -> ConnectionConfig {
-        self.shared.access(client_id)
-    }
-
-    /// The schemas of its records, if they are known.
-    pub fn schemas(&self) -> Option<Arc<SchemaCache>> {
-        self.shared.schemas()
-    }
-
-    /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
-    /// yet.
-    pub fn with_config(runtime: Handle, access: ConnectionConfig, min_session_timeout_ms: u64) -> Workload {
-        let least = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
-        Workload {
-            runtime,
-            shared: Arc::new(WorkloadShared {
-                // The settings for schemas were checked when the cluster was opened.
-                schemas: Mutex::new(SchemaCache::for_cluster(&access).ok().flatten()),
-                access: Mutex::new(access),
-                ledger: Mutex::default(),
-                speed: Mutex::default(),
-                clock_ms: Mutex::default(),
-                session_timeout_ms: least.max(demo::SESSION_TIMEOUT_MS),
-                readers: Mutex::default(),
-            }),
-            loads: Mutex::default(),
-            tails: Mutex::default(),
-            movers: Mutex::default(),
-            last_id: Mutex::default(),
-            run_id: wall_ms().unsigned_abs() << 12,
-        }
-    }
-
-    /// Tasks that start from now on use these servers, unless they [log in](Workload::set_access).
-    pub fn set_bootstrap_servers(&self, servers: &str) {
-        let mut access = lock(&self.shared.access);
-        if access.tls.is_none() {
-            *access = plaintext_config(servers);
-        }
-    }
-
-    /// Tasks that start from now on use this access.
-    pub fn set_access(&self, access: ConnectionConfig) {
-        *lock(&self.shared.access) = access;
-    }
-
-    /// Readers that start from now on decode records with the schemas of a registry.
-    ///
-    /// # Errors
-    /// If it does not answer.
-    pub fn set_schema_registry(&self, registry: RegistryConfig) -> Result<(), String> {
-        *lock(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
-        Ok(())
-    }
-
-    /// Sets the speed of cluster time: thousandths of real time; 0 while it is paused. Loads follow it.
-    pub fn set_speed(&self, permille: u32) {
-        *lock(&self.shared.speed) = ClockSpeed { permille };
-    }
-
-    /// Sets cluster time, in milliseconds, for the times in the ledger.
-    pub fn set_clock(&self, at_ms: u64) {
-        *lock(&self.shared.clock_ms) = at_ms;
-    }
-
-    fn next_id(&self) -> u64 {
-        let mut last = lock(&self.last_id);
-        *last += 1;
-        *last
-    }
-
-    /// Starts the demo workload: a stream of orders with keys, their payments and clicks, and two readers, the group `orders-app`. Its
-    /// topics are created where they are missing. False if it runs already.
-    pub fn start_demo(&self) -> bool {
-        let id = LoadId(self.run_id + self.next_id());
-        let shared = Arc::clone(&self.shared);
-        self.start_unless_running(DEMO, || LoadTask::spawn_demo(&self.runtime, shared, id))
-    }
-
-    fn spawn_load(&self, produce: &ProduceOptions) -> bool {
-        let id = LoadId(self.run_id + self.next_id());
-        let shared = Arc::clone(&self.shared);
-        let name = produce.load_name();
-        self.start_unless_running(name, || LoadTask::spawn_command(&self.runtime, shared, id, produce.clone()))
-    }
-
-    fn start_unless_running(&self, name: &str, start: impl FnOnce() -> LoadTask) -> bool {
-        let mut loads = lock(&self.loads);
-        if loads.get(name).is_some_and(LoadTask::is_running) {
-            return false;
-        }
-        loads.insert(name.to_owned(), start());
-        true
-    }
-
-    /// Ends the load with a name, or all, the demo included. Returns the names of those that ran. Records under way are still tracked for a moment.
-    pub fn stop_load(&self, name: Option<&str>) -> Vec<String> {
-        let loads = lock(&self.loads);
-        let selected = loads.iter().filter(|(known, load)| load.is_running() && name.is_none_or(|name| name == *known));
-        let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
-        names.iter().for_each(|name| loads[name].stop());
-        if names.iter().any(|name| name == DEMO) {
-            let readers = lock(&self.shared.readers);
-            (1..=demo::READERS)
-                .filter_map(|number| readers.get(&demo::reader_name(number)))
-                .for_each(ConsumerTask::leave);
-        }
-        names
-    }
-
-    /// A topic is deleted, or about to be: loads that write to it alone end, and its records are no longer followed.
-    pub fn on_topic_deleted(&self, topic: &str) {
-        lock(&self.loads).values().filter(|load| load.is_running() && load.writes_to(topic)).for_each(LoadTask::abort);
-        lock(&self.shared.ledger).on_topic_deleted(topic);
-    }
-
-    /// Whether throttles were removed that an earlier move had left; true only once.
-    pub fn take_throttles_cleared(&self) -> bool {
-        lock(&self.movers).iter().any(MoverTask::take_throttles_cleared)
-    }
-
-    /// Ends everything at once.
-    pub fn shut_down(&self) {
-        lock(&self.loads).clear();
-        lock(&self.shared.readers).clear();
-        lock(&self.tails).clear();
-        lock(&self.movers).clear();
-    }
-
-    /// How every load is doing, by name; ended ones too.
-    pub fn loads(&self) -> Vec<(String, LoadStatus)> {
-        lock(&self.loads).iter().map(|(name, load)| (name.clone(), load.status())).collect()
-    }
-
-    /// The newest generations of the groups of background consumers.
-    pub fn generations(&self) -> BTreeMap<String, i32> {
-        let mut newest = BTreeMap::new();
-        for (group, generation) in lock(&self.shared.readers).values().filter_map(ConsumerTask::generation) {
-            let known = newest.entry(group.to_owned()).or_insert(generation);
-            *known = generation.max(*known);
-        }
-        newest
-    }
-
-    /// The ledger's report; `None` if there was no load.
-    pub fn ledger(&self) -> Option<LedgerReport> {
-        let ledger = lock(&self.shared.ledger);
-        (!ledger.is_empty()).then(|| ledger.report())
-    }
-
-    /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
-    pub fn send(&self, draft: &ProduceDraft, done: impl FnOnce(Result<String, String>) + Send + 'static) -> TaskHandle {
-        let written = one_shot::write(self.shared.access(one_shot::CLIENT_ID), one_shot::ProduceJob::from_draft(draft));
-        let topic = draft.topic.clone();
-        let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
-        TaskHandle(task.abort_handle())
-    }
-
-    /// Reads existing records of a topic, `max` at most, and waits for none.
-    ///
-    /// # Errors
-    /// Why nothing can be read.
-    pub fn read_existing(&self, request: &ReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
-        let (done, outcome) = mpsc::channel();
-        let read = existing_records::read_existing(
-            self.shared.access(one_shot::CLIENT_ID),
-            request.clone(),
-            max,
-            self.shared.schemas(),
-        );
-        self.runtime.spawn(async move {
-            // The caller may be gone.
-            let _ = done.send(read.await);
-        });
-        outcome.recv().unwrap_or_else(|_| Err("the reader ended without a word".to_owned()))
-    }
-
-    /// Starts reading a topic as a consumer without a group would.
-    pub fn open_reader(&self, request: &ReadRequest) -> TailId {
-        let id = TailId(self.next_id());
-        let tail =
-            TailReader::open(&self.runtime, self.shared.access(one_shot::CLIENT_ID), self.shared.schemas(), request);
-        lock(&self.tails).insert(id, tail);
-        id
-    }
-
-    /// Records that arrived since the last call, at most `limit`.
-    pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailBatch {
-        lock(&self.tails).get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
-    }
-
-    /// Ends a tail. Unknown ids are ignored.
-    pub fn close_tail(&self, tail: TailId) {
-        lock(&self.tails).remove(&tail);
-    }
-}
-
-/// A task that can be cancelled.
-#[derive(Debug)]
-pub struct TaskHandle(AbortHandle);
-
-impl TaskHandle {
-    /// Ends it, without its result.
-    pub fn cancel(&self) {
-        self.0.abort();
-    }
-}
 
 /// Kafka's number for `acks`.
 pub fn acks_number(acks: Acks) -> i16 {

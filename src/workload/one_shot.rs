@@ -5,13 +5,11 @@
 //!
 //! Not here: background producers (`load`), and following a topic (`tail`).
 
-use super::{acks_number, wall_ms};
-use crate::any_consumer::{AnyConsumer, new_member_id};
+use super::acks_number;
+use crate::any_consumer::AnyConsumer;
 use crate::open_transaction::HangingProducer;
 use bytes::Bytes;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
-use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
+use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::{Client, Output, RequestResult};
@@ -19,25 +17,19 @@ use kafkarium_command::DisplayRecord;
 use kafkarium_command::values::StartPosition as ReadFrom;
 use kafkarium_command::{Acks, ConsumeOptions, ProduceDraft, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
-use kafkarium_schemas::cache::SchemaCache;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::sync::Arc;
 use std::time::Duration;
 
-/// The name of our clients for brokers.
-pub(super) const CLIENT_ID: &str = "kafkarium";
 /// The most records in flight.
 const IN_FLIGHT_MAX: u64 = 5_000;
 /// How often a reader checks whether it has waited long enough, in milliseconds.
 const CHECK_INTERVAL_MS: u64 = 100;
-/// How long one poll may wait.
-const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Fills `%n` in.
-fn expand_template(escape_bytes: &str, number: u64) -> Bytes {
-    Bytes::from(escape_bytes.replace("%n", &number.to_string()))
+fn expand_template(text: &str, number: u64) -> Bytes {
+    Bytes::from(text.replace("%n", &number.to_string()))
 }
 
 /// Record `number` of a command.
@@ -46,8 +38,8 @@ pub fn generate_record(produce: &ProduceOptions, number: u64, timestamp_ms: i64)
         Some(value) => Some(expand_template(value, number)),
         None => (!produce.tombstone).then(|| Bytes::from(format!("record {number}"))),
     };
-    if let (Some(size), Some(escape_bytes)) = (produce.load.size, &value) {
-        let mut padded = escape_bytes.to_vec();
+    if let (Some(size), Some(text)) = (produce.load.size, &value) {
+        let mut padded = text.to_vec();
         padded.resize(usize::try_from(size.0).unwrap_or(usize::MAX), b'.');
         value = Some(padded.into());
     }
@@ -66,7 +58,7 @@ pub fn generate_record(produce: &ProduceOptions, number: u64, timestamp_ms: i64)
 /// Records to be written.
 #[derive(Debug, Clone)]
 pub struct ProduceJob {
-    acks: Acks,
+    pub acks: Acks,
     count: u64,
     /// The transactional id of the transaction that they are left in.
     transaction: Option<String>,
@@ -88,9 +80,9 @@ impl ProduceJob {
         ProduceJob { acks, count, transaction, template: RecordTemplate::Generated(Box::new(produce.clone())) }
     }
 
-    pub(super) fn from_draft(draft: &ProduceDraft) -> ProduceJob {
+    pub fn from_draft(draft: &ProduceDraft) -> ProduceJob {
         let (acks, count) = (draft.acks, u64::from(draft.count.max(1)));
-        let bytes = |escape_bytes: &String| Bytes::from(escape_bytes.clone());
+        let bytes = |text: &String| Bytes::from(text.clone());
         let record = ProducerRecord {
             topic: draft.topic.clone(),
             partition: draft.partition,
@@ -224,7 +216,7 @@ pub struct ProduceSummary {
 }
 
 impl ProduceSummary {
-    pub(super) fn to_text(&self, topic: &str) -> String {
+    pub fn to_text(&self, topic: &str) -> String {
         match (self.count, self.partitions.iter().next()) {
             (1, Some((partition, (_, offset)))) if *offset >= 0 => {
                 format!("Sent 1 record to {partition} at offset {offset}")
@@ -248,30 +240,6 @@ fn format_partitions(count: usize) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
 
-/// Writes records and waits for each one's end.
-///
-/// # Errors
-/// Why the first one that failed did.
-pub(super) async fn write(access: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
-    let is_acks_none = job.acks == Acks::None;
-    let mut driver = ClientDriver::open(OneShotProducer::new(job), access);
-    loop {
-        let now_ms = driver.now_ms();
-        driver.client.fill(now_ms, wall_ms());
-        driver.step(POLL_TIMEOUT).await;
-        driver.client.collect_deliveries().map_err(|reason| match driver.last_failure() {
-            Some(failure) => format!("{reason} ({failure})"),
-            None => reason.to_string(),
-        })?;
-        if let Some(written) = driver.client.written().cloned() {
-            if is_acks_none {
-                driver.finish().await;
-            }
-            return Ok(written);
-        }
-    }
-}
-
 /// How long a member without partitions waits for some.
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -285,36 +253,6 @@ pub fn start_position(from: ReadFrom, wall_ms: i64) -> StartOffset {
         ReadFrom::Ago(ago) => StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)),
         ReadFrom::Timestamp(moment) => StartOffset::Timestamp(moment),
     }
-}
-
-/// Reads what a command asks for.
-///
-/// # Errors
-/// A permanent error, or that nothing could be read in time.
-pub(super) async fn read(
-    access: ConnectionConfig,
-    consume: ConsumeOptions,
-    schemas: Option<Arc<SchemaCache>>,
-) -> Result<Vec<DisplayRecord>, String> {
-    let options = ConsumerOptions {
-        start: start_position(consume.from, wall_ms()),
-        partitions: consume.partition.clone(),
-        read_committed: consume.read_committed,
-        rack: consume.rack.clone(),
-        ..ConsumerOptions::default()
-    };
-    let reader = AnyConsumer::new(&consume, options, new_member_id);
-    let mut driver = ClientDriver::open(OneShotConsumer::new(reader, consume, Instant::ZERO), access);
-    while !driver.client.is_done() {
-        let now = Instant::from_millis(driver.now_ms());
-        driver.step(driver.client.next_at().since(now).min(POLL_TIMEOUT)).await;
-        let failure = driver.last_failure().map(str::to_owned);
-        let now = Instant::from_millis(driver.now_ms());
-        driver.client.collect_records(now, failure.as_deref());
-    }
-    let outcome = driver.client.outcome().expect("a reader that is done");
-    let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(str::to_owned)?;
-    Ok(decode_records(records, schemas.as_ref()).await)
 }
 
 /// Reads until the requested number of records, the end or a timeout is reached.
@@ -411,14 +349,14 @@ impl Client for OneShotConsumer {
 
 /// Bytes as people can read them: UTF-8, and what is none as `\xNN`.
 fn escape_bytes(bytes: &Bytes) -> String {
-    let mut escape_bytes = String::new();
+    let mut text = String::new();
     for chunk in bytes.utf8_chunks() {
-        escape_bytes.push_str(chunk.valid());
+        text.push_str(chunk.valid());
         for byte in chunk.invalid() {
-            write!(escape_bytes, "\\x{byte:02x}").expect("a string takes everything");
+            write!(text, "\\x{byte:02x}").expect("a string takes everything");
         }
     }
-    escape_bytes
+    text
 }
 
 /// A record as the console shows it.
@@ -440,23 +378,6 @@ pub fn to_tail_record(read: &ConsumerRecord) -> DisplayRecord {
     }
 }
 
-/// The same, with keys and values decoded by their schemas.
-pub(super) async fn decode_records(
-    records: Vec<ConsumerRecord>,
-    schemas: Option<&Arc<SchemaCache>>,
-) -> Vec<DisplayRecord> {
-    let Some(schemas) = schemas.cloned() else { return records.iter().map(to_tail_record).collect() };
-    let translate = move |mut record: ConsumerRecord| {
-        let is_translated = schemas.decode_record(&mut record);
-        let record = to_tail_record(&record);
-        // The decoded text is not what would have to be written.
-        DisplayRecord { is_binary: record.is_binary || is_translated, ..record }
-    };
-    // A registry may have to be asked, which would block other tasks here.
-    let all = tokio::task::spawn_blocking(move || records.into_iter().map(translate).collect()).await;
-    all.unwrap_or_default()
-}
-
 /// A topic's records as an answer: a line each.
 pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
     let line = |record: &DisplayRecord| {
@@ -476,12 +397,12 @@ pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
             "headers": headers,
         })
     };
-    let escape_bytes = if records.is_empty() {
+    let text = if records.is_empty() {
         "no records".to_owned()
     } else {
         records.iter().map(line).collect::<Vec<_>>().join("\n")
     };
-    Reply::with_data(escape_bytes, Value::Array(records.iter().map(value).collect()))
+    Reply::with_data(text, Value::Array(records.iter().map(value).collect()))
 }
 
 #[cfg(test)]
@@ -489,6 +410,7 @@ mod tests {
     use super::*;
     use kafka_protocol::messages::{self, find_coordinator_response::Coordinator};
     use kafka_protocol::protocol::StrBytes;
+    use kafkarium_client::consumer::ConsumerOptions;
     use kafkarium_command::{Command, ConsumeCommand, ProduceCommand, parse_line};
     use kafkarium_protocol::codec::{Request, Response};
     use kafkarium_protocol::consumer_protocol::encode_assignment;
@@ -525,26 +447,25 @@ mod tests {
         assert_eq!(escape_bytes(&Bytes::from_static(b"a\xffb\xc3\xa9\x80")), "a\\xffb\u{e9}\\x80");
         let record = Record { offset: 3, timestamp: 9, key: None, value: None, headers: vec![("h".to_owned(), None)] };
         let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
-        let Reply::Done { text: escape_bytes, data } = records_reply("t", &[to_tail_record(&read)]) else {
+        let Reply::Done { text, data } = records_reply("t", &[to_tail_record(&read)]) else {
             panic!("records were read")
         };
-        assert_eq!(escape_bytes, "t-1@3 (tombstone)");
+        assert_eq!(text, "t-1@3 (tombstone)");
         assert_eq!(data[0]["value"], Value::Null);
     }
 
     /// The responses of a coordinator on broker 1 to a member without partitions.
     fn coordinator_response(request: &Request) -> Option<Response> {
-        let escape_bytes = StrBytes::from_static_str;
+        let text = StrBytes::from_static_str;
         Some(match request {
             Request::FindCoordinator(_) => {
-                let found = Coordinator::default().with_key(escape_bytes("mail")).with_node_id(messages::BrokerId(1));
-                let found = found.with_host(escape_bytes("localhost")).with_port(9_092);
+                let found = Coordinator::default().with_key(text("mail")).with_node_id(messages::BrokerId(1));
+                let found = found.with_host(text("localhost")).with_port(9_092);
                 messages::FindCoordinatorResponse::default().with_coordinators(vec![found]).into()
             }
             Request::JoinGroup(_) => {
-                let joined =
-                    messages::JoinGroupResponse::default().with_generation_id(4).with_member_id(escape_bytes("m-1"));
-                joined.with_protocol_name(Some(escape_bytes("range"))).with_leader(escape_bytes("another")).into()
+                let joined = messages::JoinGroupResponse::default().with_generation_id(4).with_member_id(text("m-1"));
+                joined.with_protocol_name(Some(text("range"))).with_leader(text("another")).into()
             }
             Request::SyncGroup(_) => {
                 let nothing = encode_assignment(&Vec::new());

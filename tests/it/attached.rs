@@ -1,12 +1,12 @@
 //! Our own brokers, attached to as a remote cluster: the picture agrees with that of their host, except for what clients cannot see.
 
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster, ClusterHealth};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
 use kafkarium_command::{CommandExecutor, CommandOutcome, Reply, parse_line};
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{
     BrokerState, ClusterView, ConsoleBackend, EventKind, GroupPartition, GroupsRequest, PartitionDetailRequest,
     PartitionName, ReplicaRole, SettingSource, TopicsRequest, ViewRequest,

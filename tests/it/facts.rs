@@ -3,7 +3,6 @@
 //! `expect`, `status`, the console's rows and its answers to "why?", HTTP and the metrics. A situation has the same effects on both clusters.
 
 use crate::support::{TIMEOUT, env_number};
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
@@ -13,6 +12,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_http::HttpServer;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, GroupState, GroupsRequest, PartitionName, ViewRequest};
 use serde_json::{Value, json};

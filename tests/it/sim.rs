@@ -1,7 +1,7 @@
 //! The simulator: a seed repeats its run to the byte, and the rules hold under faults that really happened.
 
 use crate::support::on_all_cores;
-use kafkarium_cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, SimHost};
+use kafkarium_cluster::player::{self, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_cluster::sim::faults::SimFault;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::plan_file::PlanFile;
@@ -55,7 +55,7 @@ fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
     let ended = file.to_run().finish();
     let text = file.to_lesson(&ended);
     let lesson = player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    let mut host = SimHost::from_lesson(&lesson);
+    let mut host = initial_timeline(&lesson);
     let mut player = LessonPlayer::new(Arc::new(lesson));
     let mismatch = std::iter::from_fn(|| player.play_next(&mut host)).find_map(Result::err);
     // It stops where the rule was broken, or at the end of the run.

@@ -1,7 +1,7 @@
 //! SQL over topics: held against SQLite's own tables, and followed while a broker and the process itself die.
 
 use crate::support::{ServerProcess, env_number, eventually, kafkarium_command};
-use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_sql::decoding::PlainDecoder;
 use kafkarium_sql::{QueryMonitor, RowSink, SqlSession, ValueRef};
 use proptest::prelude::*;

@@ -193,7 +193,7 @@ fn target_offsets(
     let moment_ms = match to {
         StartPosition::Timestamp(at_ms) => Some(at_ms),
         StartPosition::Ago(ago) => {
-            Some(transport.wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
+            transport.wall_ms().map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
         }
         _ => None,
     };

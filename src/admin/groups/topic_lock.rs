@@ -5,12 +5,10 @@
 //! removes members without heartbeats. Offsets that are committed with the membership are refused after it has ended
 //! (KIP-447), so a suspended process cannot do harm when it resumes.
 //!
-//! Not here: the work on the topics.
+//! Not here: the work on the topics, and the thread that sends the heartbeats (`net/topic_lock.rs`).
 
-use super::super::tcp_transport::TcpTransport;
 use super::super::{AdminError, Transport, send_request, text};
 use super::{coordinator, group_id};
-use crate::net::config::ConnectionConfig;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -26,9 +24,7 @@ use kafkarium_protocol::consumer_protocol::{
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The protocol type, with which Kafka's own tools describe the group.
 const PROTOCOL_TYPE: &str = "consumer";
@@ -42,9 +38,6 @@ const SESSION_TIMEOUT_MS_MAX: i32 = 60_000;
 const REBALANCE_TIMEOUT_MS: i32 = 10_000;
 /// Pause between two heartbeats.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1_000);
-/// How long attempts to get a claim are repeated.
-const ACQUIRE_TIMEOUT: Duration = Duration::from_secs(45);
-const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The identity with which a member commits offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,7 +56,7 @@ impl Default for GroupMembership {
 
 /// The state of a claim.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum LockStatus {
+pub enum LockStatus {
     /// Not decided yet.
     Pending,
     Held(GroupMembership),
@@ -73,119 +66,15 @@ enum LockStatus {
     Ended(GroupMembership, String),
 }
 
-/// The state shared by the claim and the thread that sends its heartbeats.
-#[derive(Debug)]
-struct LockState {
-    status: LockStatus,
-    /// The claim has to leave the group.
-    is_leaving: bool,
-}
-
-#[derive(Debug)]
-struct SharedLockState {
-    state: Mutex<LockState>,
-    changed: Condvar,
-}
-
-impl SharedLockState {
-    fn state(&self) -> MutexGuard<'_, LockState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn set_status(&self, status: LockStatus) {
-        self.state().status = status;
-        self.changed.notify_all();
-    }
-
-    /// Waits; true if the claim has to leave the group.
-    fn wait_for_release(&self, pause: Duration) -> bool {
-        let waited = self.changed.wait_timeout_while(self.state(), pause, |state| !state.is_leaving);
-        waited.unwrap_or_else(PoisonError::into_inner).0.is_leaving
-    }
-}
-
-/// Why there is no claim.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TopicLockError {
-    /// Another process works on them.
-    HeldByOthers,
-    /// Any other reason.
-    Other(String),
-}
-
-/// An exclusive lock on topics, held through membership in a group. Dropping it releases the topics.
-#[derive(Debug)]
-pub struct TopicLock {
-    shared: Arc<SharedLockState>,
-    thread: Option<JoinHandle<()>>,
-}
-
-impl TopicLock {
-    /// Claims partitions with a group, and waits for the decision. If a process with some of them has died, this takes some seconds.
-    ///
-    /// # Errors
-    /// If other members have some of their topics, or the group cannot be joined.
-    pub fn acquire(
-        access: ConnectionConfig,
-        group: &str,
-        partitions: &[TopicPartition],
-    ) -> Result<TopicLock, TopicLockError> {
-        let state = LockState { status: LockStatus::Pending, is_leaving: false };
-        let shared = Arc::new(SharedLockState { state: Mutex::new(state), changed: Condvar::new() });
-        let member = LockMember {
-            group: group.to_owned(),
-            partitions: partitions.iter().map(|at| (at.topic.clone(), at.partition)).collect(),
-            membership: GroupMembership::default(),
-            is_held: false,
-            session_ms: SESSION_TIMEOUT_MS,
-        };
-        let theirs = Arc::clone(&shared);
-        let thread = std::thread::Builder::new().name("claim".to_owned());
-        let thread = thread.spawn(move || member.run(&access, &theirs));
-        let thread = thread.map_err(|error| TopicLockError::Other(error.to_string()))?;
-        let lock = TopicLock { shared, thread: Some(thread) };
-        let is_open = |state: &mut LockState| state.status == LockStatus::Pending;
-        let waited = lock.shared.changed.wait_while(lock.shared.state(), is_open);
-        let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
-        match status {
-            LockStatus::Pending | LockStatus::Held(_) => Ok(lock),
-            LockStatus::HeldByOthers => Err(TopicLockError::HeldByOthers),
-            LockStatus::Ended(_, reason) => Err(TopicLockError::Other(reason)),
-        }
-    }
-
-    /// Whether it is held, as far as is known.
-    pub fn is_held(&self) -> bool {
-        matches!(self.shared.state().status, LockStatus::Held(_))
-    }
-
-    /// The identity for commits. After the end of the claim the coordinator refuses it.
-    pub fn membership(&self) -> GroupMembership {
-        match &self.shared.state().status {
-            LockStatus::Held(membership) | LockStatus::Ended(membership, _) => membership.clone(),
-            LockStatus::Pending | LockStatus::HeldByOthers => GroupMembership::default(),
-        }
-    }
-}
-
-impl Drop for TopicLock {
-    fn drop(&mut self) {
-        self.shared.state().is_leaving = true;
-        self.shared.changed.notify_all();
-        // The next process does not have to wait for the timeout.
-        self.thread.take().map(JoinHandle::join);
-    }
-}
-
 /// A member of the group.
 #[derive(Debug, Clone)]
-struct LockMember {
+pub struct LockMember {
     group: String,
     partitions: TopicPartitionList,
     /// Its member id can be known before it is in a generation.
-    membership: GroupMembership,
+    pub membership: GroupMembership,
     /// It got its partitions once, and sends heartbeats since.
-    is_held: bool,
+    pub is_held: bool,
     session_ms: i32,
 }
 
@@ -200,35 +89,27 @@ enum CoordinatorOutcome {
 }
 
 impl LockMember {
-    /// Joins, and sends heartbeats until it has to leave or is removed.
-    fn run(mut self, access: &ConnectionConfig, shared: &SharedLockState) {
-        let began = Instant::now();
-        loop {
-            let mut transport = match TcpTransport::open(access.clone()) {
-                Ok(transport) => transport,
-                Err(error) => return shared.set_status(LockStatus::Ended(self.membership, error.to_string())),
-            };
-            match self.run_membership(&mut transport, shared) {
-                Ok(end) => return shared.set_status(end),
-                // A member with a claim keeps trying: the coordinator may have moved.
-                Err(_) if self.is_held => {}
-                Err(failure)
-                    if (failure.is_retriable || failure.is_no_response) && began.elapsed() < ACQUIRE_TIMEOUT => {}
-                Err(failure) => {
-                    return shared.set_status(LockStatus::Ended(self.membership, failure.into_message(&transport)));
-                }
-            }
-            if shared.wait_for_release(RETRY_BACKOFF) {
-                return;
-            }
+    /// A member that has not joined yet.
+    pub fn new(group: &str, partitions: &[TopicPartition]) -> LockMember {
+        LockMember {
+            group: group.to_owned(),
+            partitions: partitions.iter().map(|at| (at.topic.clone(), at.partition)).collect(),
+            membership: GroupMembership::default(),
+            is_held: false,
+            session_ms: SESSION_TIMEOUT_MS,
         }
     }
 
-    /// Takes part through one coordinator. Returns the final state.
-    fn run_membership(
+    /// Joins through one coordinator, and sends heartbeats. Calls `on_held` in each generation that holds the lock. `wait_for_release` waits
+    /// between heartbeats, and returns true to leave the group. Returns the final status.
+    ///
+    /// # Errors
+    /// If the coordinator refuses a request or does not respond.
+    pub fn run_membership(
         &mut self,
         transport: &mut dyn Transport,
-        shared: &SharedLockState,
+        on_held: impl Fn(GroupMembership),
+        wait_for_release: impl Fn(Duration) -> bool,
     ) -> Result<LockStatus, AdminError> {
         let to = coordinator(&self.group, transport)?;
         loop {
@@ -238,7 +119,7 @@ impl LockMember {
                 Err(_) => continue,
             };
             match self.sync(&members, to, transport)? {
-                Ok(true) => shared.set_status(LockStatus::Held(self.membership.clone())),
+                Ok(true) => on_held(self.membership.clone()),
                 Ok(false) => {
                     self.leave(to, transport);
                     return Ok(LockStatus::HeldByOthers);
@@ -247,7 +128,7 @@ impl LockMember {
             }
             self.is_held = true;
             loop {
-                if shared.wait_for_release(HEARTBEAT_INTERVAL) {
+                if wait_for_release(HEARTBEAT_INTERVAL) {
                     self.leave(to, transport);
                     return Ok(self.lost_status());
                 }

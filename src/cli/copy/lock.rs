@@ -9,8 +9,8 @@ use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
 use kafkarium_admin::groups::offsets::{self, OffsetsAndMetadata};
-use kafkarium_admin::groups::topic_lock::{TopicLock, TopicLockError};
 use kafkarium_admin::topic_copy;
+use kafkarium_net::topic_lock::{TopicLock, TopicLockError};
 use kafkarium_workload::transfer::TRANSACTION_TIMEOUT_MS;
 use std::time::{Duration, Instant};
 

@@ -12,7 +12,7 @@ pub fn explain_missing_acl(plan: &CopyPlan, clusters: &CopyClusters, reason: Str
     }
     let lacks = |side: &ConnectionArgs, rights: Vec<AccessRight>| {
         let lacking = rights::first_missing_right(rights, &mut side.retrying_transport().ok()?)?;
-        Some(lacking.denial_message(&side.connection_config().ok()?))
+        Some(side.connection_config().ok()?.denial_message(&lacking))
     };
     let read = plan.topics.iter().map(|topic| AccessRight::to_read(&topic.from)).collect();
     let write = plan.topics.iter().map(|topic| AccessRight::to_write(&topic.to)).collect();

@@ -8,9 +8,7 @@
 use super::handle::AttachedCluster;
 use super::status;
 use kafkarium_admin::Transport;
-use kafkarium_admin::rights::{self, AccessRight};
-use kafkarium_admin::scram_users::{self, DEFAULT_ITERATIONS};
-use kafkarium_admin::tcp_transport::TcpTransport;
+use kafkarium_admin::rights::AccessRight;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::predicate::PredicateResult;
@@ -18,6 +16,8 @@ use kafkarium_command::{
     BrokerCommand, BrokerSelector, Command, ConsumeCommand, ElectCommand, Predicate, ProduceCommand, Reply,
     UserCommand, resolve_selector,
 };
+use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::view::NewPassword;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
@@ -187,7 +187,7 @@ impl AttachedCluster {
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
         match (self.read_only_reason(), self.transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
-            (None, Ok(mut remote)) => scram_users::run_set_password(new, DEFAULT_ITERATIONS, &mut remote),
+            (None, Ok(remote)) => remote.set_password(new, DEFAULT_ITERATIONS),
             (None, Err(error)) => Reply::failed(error.to_string()),
         }
     }
@@ -196,7 +196,7 @@ impl AttachedCluster {
     fn explain_missing_acl(&self, reply: Reply, of_topic: AccessRight, group: Option<&str>) -> Reply {
         match reply {
             Reply::Failed { reason, exit_code } => {
-                let reason = rights::explain_denial(reason, of_topic, group, &self.inner.options.access);
+                let reason = self.inner.options.access.explain_denial(reason, of_topic, group);
                 Reply::Failed { reason, exit_code }
             }
             done => done,

@@ -1,12 +1,12 @@
 //! The attached host: an existing cluster in the console, observed through requests that every client may send.
 //!
-//! [`AttachedCluster`] is the handle. `survey` sends the requests, `seen` stores the responses, and `feed` passes them to the observer from which
+//! [`AttachedCluster`] is the handle. `poller` sends the requests, `remote_state` stores the responses, and `feed` passes them to the observer from which
 //! every screen is drawn.
 //!
 //! Invariants: no request changes the cluster unless the user allows it (`may_change`). Data that the cluster refuses to return is missing, with a
 //! message, and the rest is shown. The request rate stays within the budget, for clusters of any size.
 //!
-//! Not here: drawing, connections (`admin::net`), the effects of commands (`admin`).
+//! Not here: drawing, connections (`net`), the effects of commands (`admin`).
 
 mod api;
 mod backend;
@@ -15,6 +15,7 @@ mod execute;
 mod feed;
 mod forecast;
 mod handle;
+mod lesson_host;
 mod pipelines;
 mod poller;
 mod preview;
@@ -27,4 +28,5 @@ mod tests;
 pub use backend::AttachedBackend;
 pub use execute::unsupported_reason;
 pub use handle::{AttachOptions, AttachedCluster};
+pub use lesson_host::{AttachedLessonHost, NodeCommand, unplayable_reason};
 pub use status::ClusterHealth;

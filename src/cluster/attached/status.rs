@@ -117,7 +117,7 @@ fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedStatus) -> (V
     let access = &cluster.inner.options.access;
     let line = |unseen: &MissingData| match missing_rights.get(&unseen.kind) {
         Some(right) => {
-            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), right.grant_command(access))
+            format!("not seen: {}, for want of {right}:\n  {}", unseen.kind.label(), access.grant_command(right))
         }
         None => format!("not seen: {}, {}", unseen.kind.label(), unseen.reason),
     };
@@ -127,7 +127,7 @@ fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedStatus) -> (V
             "part": unseen.kind.label(),
             "why": unseen.reason,
             "right": right.map(ToString::to_string),
-            "grant": right.map(|right| right.grant_command(access)),
+            "grant": right.map(|right| access.grant_command(right)),
         })
     };
     (attached.missing.iter().map(line).collect(), attached.missing.iter().map(data).collect())

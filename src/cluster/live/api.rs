@@ -7,8 +7,8 @@
 use crate::live::backend::ObserverThread;
 use crate::live::events::JsonEventEncoder;
 use crate::live::handle::LiveCluster;
-use kafkarium_admin::net::address::format_host_port;
 use kafkarium_command::{Command, CommandExecutor, Reply};
+use kafkarium_net::address::format_host_port;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, JsonEvent, ReportScope, TopicLedger};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -7,6 +7,7 @@
 
 use crate::live::LiveCluster;
 use crate::live::execute::PAUSED_ERROR;
+use crate::live::lesson::LiveLesson;
 use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
     CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply, command_docs, complete, parse_line,
@@ -14,8 +15,8 @@ use kafkarium_command::{
 };
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, LessonView, NewPassword,
-    PredictedEffect, ReadRequest, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewPassword, PredictedEffect,
+    ReadRequest, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -29,16 +30,6 @@ const SNAPSHOT_MIN_INTERVAL: Duration = Duration::from_millis(40);
 /// The least time between two runs of the same query.
 const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A lesson that is played on the cluster itself. No call waits for a broker.
-pub trait LiveLessonDriver: Send {
-    /// Takes an action of the reader. It waits while another one is executed.
-    fn handle_action(&self, action: LessonAction);
-    /// What is shown of it.
-    fn view(&self) -> LessonView;
-    /// Whether the view has changed since it was last read.
-    fn has_changed(&self) -> bool;
-}
-
 /// The console's backend for a live cluster.
 pub struct LiveBackend {
     cluster: LiveCluster,
@@ -48,7 +39,7 @@ pub struct LiveBackend {
     /// Whether messages are recorded for it.
     captures_messages: bool,
     /// The lesson that is played on it.
-    lesson: Option<Box<dyn LiveLessonDriver>>,
+    lesson: Option<LiveLesson>,
 }
 
 impl LiveBackend {
@@ -72,7 +63,7 @@ impl LiveBackend {
     }
 
     /// The same with a lesson that is played on this cluster.
-    pub fn with_lesson(mut self, lesson: Box<dyn LiveLessonDriver>) -> LiveBackend {
+    pub fn with_lesson(mut self, lesson: LiveLesson) -> LiveBackend {
         self.lesson = Some(lesson);
         self
     }

@@ -12,14 +12,14 @@ use crate::live::status::BrokerPhase;
 use crate::live::supervisor::is_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
-use kafkarium_admin::scram_users::{self, DEFAULT_ITERATIONS};
-use kafkarium_admin::tcp_transport::TcpTransport;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, Command, CommandExecutor, DisplayRecord, DropCommand, LinkCommand, Predicate, Reply, RunLimit,
     UserCommand, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
+use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
+use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::command_history::HistoryEntry;
 use kafkarium_observer::view::{BrokerCard, NewPassword, Pipelines, ReadRequest};
@@ -95,10 +95,19 @@ impl LiveCluster {
         if self.inner.host.clock.is_paused() {
             return Reply::failed(PAUSED_ERROR);
         }
-        match self.clone().transport() {
-            Ok(mut transport) => scram_users::run_set_password(new, DEFAULT_ITERATIONS, &mut *transport),
-            Err(reason) => Reply::failed(reason),
+        self.tcp_transport().map_or_else(Reply::failed, |transport| transport.set_password(new, DEFAULT_ITERATIONS))
+    }
+
+    /// A transport that tries the controller first.
+    fn tcp_transport(&self) -> Result<TcpTransport, String> {
+        // While the cluster is watched, the known controller is recent.
+        let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
+        if watching.is_none() {
+            self.inner.refresh_scope(&ReportScope::BROKERS);
         }
+        let controller = self.inner.host.watch().observer.controller();
+        let servers = self.inner.internal_servers_from(controller);
+        TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
     }
 
     fn execute_pause(&self, is_paused: bool) -> Reply {
@@ -358,14 +367,6 @@ impl Host for LiveCluster {
     }
 
     fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
-        // While the cluster is watched, the known controller is recent.
-        let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
-        if watching.is_none() {
-            self.inner.refresh_scope(&ReportScope::BROKERS);
-        }
-        let controller = self.inner.host.watch().observer.controller();
-        let servers = self.inner.internal_servers_from(controller);
-        let remote = TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())?;
-        Ok(Box::new(remote))
+        Ok(Box::new(self.tcp_transport()?))
     }
 }

@@ -11,14 +11,14 @@ use crate::options::{ClusterOptions, ListenerOptions};
 use crate::security::authority::CertAuthority;
 use crate::security::cert_resolver::{CertResolver, CertState, ClientAuth};
 use crate::security::{client_files, files, users};
-use kafkarium_admin::client_config::{ClientProperties, ConnectOptions, SecurityProtocol};
-use kafkarium_admin::net::address::format_host_port;
-use kafkarium_admin::net::blocking::BlockingConnection;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::{ClientKind, Command, UserCommand};
 use kafkarium_engine::access::delegation::TokenSecretKey;
 use kafkarium_engine::controller::config_table::AUTHORIZER;
+use kafkarium_net::address::format_host_port;
+use kafkarium_net::blocking::BlockingConnection;
+use kafkarium_net::client_config::{ClientProperties, ConnectOptions, SecurityProtocol};
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::observation::active_faults::FaultDescription;
 use kafkarium_observer::view::FaultKind;
 use kafkarium_protocol::ids::BrokerId;
@@ -318,7 +318,7 @@ impl Supervisor {
 mod tests {
     use super::*;
     use crate::listeners::apply_listener_configs;
-    use kafkarium_admin::client_config::keystores;
+    use kafkarium_net::client_config::keystores;
     use kafkarium_storage::files::observe;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;

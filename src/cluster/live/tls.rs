@@ -7,7 +7,7 @@
 
 use crate::security::subject::distinguished_name;
 use bytes::BytesMut;
-use kafkarium_admin::net::x509::{self, SUPPORTED_KEYS};
+use kafkarium_net::x509::{self, SUPPORTED_KEYS};
 use rustls::{AlertDescription, Error, ServerConfig, ServerConnection};
 use std::cell::RefCell;
 use std::io::{self, BufRead, IoSlice, Write};

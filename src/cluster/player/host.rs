@@ -3,17 +3,15 @@
 //!
 //! Not here: the sequence of a lesson (`play`).
 
-use super::play::is_same_output;
-use crate::live::LiveCluster;
 use crate::sim::run::SimRun;
 use crate::sim::run::plan_file::PlanFile;
 use crate::sim::run::timeline::Timeline;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
-use kafkarium_command::{Command, CommandExecutor, Predicate, Reply};
+use kafkarium_command::{Command, Predicate, Reply};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{Lesson, LessonLine};
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long the output of live brokers may take to match the lesson's.
 const MATCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,7 +27,9 @@ pub trait LessonHost {
     /// Checks a predicate against the cluster's current state.
     fn check(&mut self, claim: &Predicate) -> PredicateResult;
     /// Whether a lesson always has exactly the same output on this host.
-    fn is_deterministic(&self) -> bool;
+    fn is_deterministic(&self) -> bool {
+        false
+    }
     /// How long output may take to match the lesson's on a host that is not deterministic.
     fn match_timeout(&self) -> Duration {
         MATCH_TIMEOUT
@@ -39,9 +39,13 @@ pub trait LessonHost {
         is_same_output(output, expected)
     }
     /// The invariant that the cluster violated, if any.
-    fn violation(&self) -> Option<String>;
+    fn violation(&self) -> Option<String> {
+        None
+    }
     /// An independent copy of the cluster; `None` if this host cannot be copied.
-    fn fork(&self) -> Option<SimHost>;
+    fn fork(&self) -> Option<Timeline> {
+        None
+    }
 }
 
 /// The simulated run in which a lesson starts.
@@ -60,38 +64,27 @@ pub fn initial_run(lesson: &Lesson) -> SimRun {
     run
 }
 
-/// A simulated cluster.
-pub struct SimHost {
-    timeline: Timeline,
+/// The simulated cluster at the start of a lesson.
+pub fn initial_timeline(lesson: &Lesson) -> Timeline {
+    Timeline::new(initial_run(lesson))
 }
 
-impl SimHost {
-    /// The simulated cluster at the start of a lesson.
-    pub fn from_lesson(lesson: &Lesson) -> SimHost {
-        SimHost { timeline: Timeline::new(initial_run(lesson)) }
-    }
-
-    /// Its cluster, and what was done to it.
-    pub fn timeline(&self) -> &Timeline {
-        &self.timeline
-    }
-}
-
-impl LessonHost for SimHost {
+impl LessonHost for Timeline {
     fn execute(&mut self, command: Command) -> Reply {
-        TimelineHost(&mut self.timeline).execute(command)
+        Timeline::execute(self, command)
     }
 
     fn advance_time(&mut self, time: Duration) {
-        TimelineHost(&mut self.timeline).advance_time(time);
+        let end = self.now() + time;
+        self.run_to_or_violation(end);
     }
 
     fn elapsed(&self) -> Duration {
-        Duration::from_millis(self.timeline.now().as_millis())
+        Duration::from_millis(self.now().as_millis())
     }
 
     fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        TimelineHost(&mut self.timeline).check(claim)
+        claim.check(self.world() as &dyn ClusterQuery)
     }
 
     fn is_deterministic(&self) -> bool {
@@ -99,93 +92,15 @@ impl LessonHost for SimHost {
     }
 
     fn violation(&self) -> Option<String> {
-        self.timeline.violation().map(ToString::to_string)
+        Timeline::violation(self).map(ToString::to_string)
     }
 
-    fn fork(&self) -> Option<SimHost> {
-        Some(SimHost { timeline: self.timeline.clone() })
-    }
-}
-
-/// A simulated cluster whose timeline is borrowed.
-pub struct TimelineHost<'a>(pub &'a mut Timeline);
-
-impl LessonHost for TimelineHost<'_> {
-    fn execute(&mut self, command: Command) -> Reply {
-        self.0.execute(command)
-    }
-
-    fn advance_time(&mut self, time: Duration) {
-        let end = self.0.now() + time;
-        self.0.run_to_or_violation(end);
-    }
-
-    fn elapsed(&self) -> Duration {
-        Duration::from_millis(self.0.now().as_millis())
-    }
-
-    fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        claim.check(self.0.world() as &dyn ClusterQuery)
-    }
-
-    fn is_deterministic(&self) -> bool {
-        true
-    }
-
-    fn violation(&self) -> Option<String> {
-        self.0.violation().map(ToString::to_string)
-    }
-
-    fn fork(&self) -> Option<SimHost> {
-        Some(SimHost { timeline: self.0.clone() })
+    fn fork(&self) -> Option<Timeline> {
+        Some(self.clone())
     }
 }
 
-/// A live cluster.
-pub struct LiveHost {
-    cluster: LiveCluster,
-    started_at: Instant,
-}
-
-impl LiveHost {
-    /// A cluster that runs and is ready.
-    pub fn new(cluster: LiveCluster) -> LiveHost {
-        LiveHost { cluster, started_at: Instant::now() }
-    }
-}
-
-impl LessonHost for LiveHost {
-    fn execute(&mut self, command: Command) -> Reply {
-        CommandExecutor::execute(&self.cluster, command)
-    }
-
-    fn advance_time(&mut self, time: Duration) {
-        std::thread::sleep(time);
-    }
-
-    fn elapsed(&self) -> Duration {
-        self.started_at.elapsed()
-    }
-
-    fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        let reply = CommandExecutor::execute(&self.cluster, Command::Expect { predicate: claim.clone() });
-        match reply {
-            Reply::Done { text, .. } => {
-                PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
-            }
-            Reply::Failed { reason, .. } => PredicateResult { holds: false, observed: reason },
-        }
-    }
-
-    fn is_deterministic(&self) -> bool {
-        false
-    }
-
-    fn violation(&self) -> Option<String> {
-        None
-    }
-
-    fn fork(&self) -> Option<SimHost> {
-        None
-    }
+/// Whether two outputs are equal apart from trailing whitespace.
+pub fn is_same_output(output: &str, expected: &str) -> bool {
+    output.lines().map(str::trim_end).eq(expected.lines().map(str::trim_end))
 }

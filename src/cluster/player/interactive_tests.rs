@@ -1,6 +1,6 @@
 //! Tests lessons as a reader plays them.
 
-use super::{LessonPlayer, SimHost, interactive_sim};
+use super::{LessonPlayer, initial_timeline, interactive_sim};
 use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::parse_line;
 use kafkarium_lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
@@ -108,7 +108,7 @@ fn every_lesson_passes_in_the_simulator() {
         for (name, _) in BUILTIN_LESSONS {
             scope.spawn(move || {
                 let lesson = parse_builtin(name).expect("it ships");
-                let mut host = SimHost::from_lesson(&lesson);
+                let mut host = initial_timeline(&lesson);
                 let mut player = LessonPlayer::new(Arc::new(lesson));
                 while let Some(step) = player.play_next(&mut host) {
                     step.unwrap_or_else(|mismatch| panic!("{mismatch}"));

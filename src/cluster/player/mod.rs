@@ -5,12 +5,11 @@
 //!
 //! Not here: the lessons themselves (`kafkarium_lessons`), and how they are shown (`cli`, `tui`).
 
-mod attached;
 mod host;
 #[cfg(test)]
 mod interactive_tests;
+#[cfg(not(target_family = "wasm"))]
 mod lesson_backend;
-mod live_lesson;
 mod outputs;
 mod play;
 mod progress;
@@ -20,12 +19,12 @@ use crate::sim::run::plan_file::PlanFile;
 use kafkarium_lessons::LessonParseError;
 use kafkarium_observer::lesson_model::Lesson;
 
-pub use attached::{AttachedLessonHost, NodeCommand, unplayable_reason};
-pub use host::{LessonHost, LiveHost, SimHost};
+pub use host::{LessonHost, initial_timeline, is_same_output};
+#[cfg(not(target_family = "wasm"))]
 pub use lesson_backend::LessonBackend;
-pub use live_lesson::LiveLesson;
 pub use outputs::with_outputs;
 pub use play::{LessonMismatch, LessonPlayer, NextStep};
+pub use progress::LessonProgress;
 pub use sim_lesson::{SimLesson, interactive_sim};
 
 /// Reads a demo, also one that is played in the run of a seed.

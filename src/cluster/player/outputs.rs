@@ -1,6 +1,6 @@
 //! Adds the output of a simulated cluster to a lesson that was saved without it.
 
-use super::host::{LessonHost, SimHost};
+use super::host::{LessonHost, initial_timeline};
 use super::play::LessonPlayer;
 use kafkarium_command::Predicate;
 use std::fmt::Write;
@@ -16,7 +16,7 @@ const FINAL_EXPECTATIONS: [&str; 5] =
 /// If it cannot be read, or a command of it is refused when it is played.
 pub fn with_outputs(file: &str, text: &str) -> Result<String, String> {
     let lesson = kafkarium_lessons::parse_lesson(file, text).map_err(|error| error.to_string())?;
-    let mut host = SimHost::from_lesson(&lesson);
+    let mut host = initial_timeline(&lesson);
     let mut player = LessonPlayer::updating(Arc::new(lesson));
     while let Some(step) = player.play_next(&mut host) {
         step.map_err(|mismatch| mismatch.to_string())?;
@@ -69,7 +69,7 @@ mod tests {
         let lesson = Arc::new(
             kafkarium_lessons::parse_lesson("saved.md", text).unwrap_or_else(|error| panic!("{error}\n{text}")),
         );
-        let mut host = SimHost::from_lesson(&lesson);
+        let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::new(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.unwrap_or_else(|mismatch| panic!("{mismatch}\n{text}"));

@@ -309,11 +309,6 @@ fn is_read_only(line: &LessonLine) -> bool {
     matches!(&line.action, LineAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
 }
 
-/// Whether two outputs are equal apart from trailing whitespace.
-pub(super) fn is_same_output(output: &str, expected: &str) -> bool {
-    output.lines().map(str::trim_end).eq(expected.lines().map(str::trim_end))
-}
-
 /// A reply's text without trailing spaces, or its reason.
 fn reply_text(reply: Reply) -> Result<String, String> {
     match reply {
@@ -337,7 +332,7 @@ fn line_number(passage: &ShownPart) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::player::SimHost;
+    use crate::player::{initial_timeline, is_same_output};
 
     const LESSON: &str = "---\ntitle: The leader dies\nteaches: election\nneeds: 3 brokers\nseed: 7\n---\n\
         Every partition has one leader.\n\n```kafkarium\ntopic create orders --partitions 1 --replicas 3\n\
@@ -349,7 +344,7 @@ mod tests {
         let lesson = Arc::new(
             kafkarium_lessons::parse_lesson("demos/a.md", source).unwrap_or_else(|mistake| panic!("{mistake}")),
         );
-        let mut host = SimHost::from_lesson(&lesson);
+        let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::new(lesson);
         let mut passages = Vec::new();
         while let Some(step) = player.play_next(&mut host) {
@@ -414,7 +409,7 @@ mod tests {
         let lesson = Arc::new(
             kafkarium_lessons::parse_lesson("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"),
         );
-        let mut host = SimHost::from_lesson(&lesson);
+        let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::for_reader(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.expect("a reader is not kept waiting for asides");
@@ -425,7 +420,7 @@ mod tests {
     fn expected_outputs_can_be_updated_from_the_cluster() {
         let wrong = LESSON.replace("alive is 2.", "to be\nseen");
         let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", &wrong).expect("a demo"));
-        let mut host = SimHost::from_lesson(&lesson);
+        let mut host = initial_timeline(&lesson);
         let mut player = LessonPlayer::updating(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.unwrap_or_else(|mismatch| panic!("{mismatch}"));

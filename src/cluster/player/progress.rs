@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// A reader's progress in a lesson: the pages so far, the state and the score.
 #[derive(Debug, Clone)]
-pub(super) struct LessonProgress {
+pub struct LessonProgress {
     player: LessonPlayer,
     /// The text so far, with its scene.
     pages: Vec<(usize, LessonPage)>,

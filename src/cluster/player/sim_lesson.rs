@@ -5,7 +5,7 @@
 //!
 //! Not here: live clusters, which cannot go back (`live_lesson`).
 
-use super::host::{TimelineHost, initial_run};
+use super::host::initial_run;
 use super::progress::LessonProgress;
 use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
 use crate::sim::run::RunPhase;
@@ -66,7 +66,7 @@ impl SimLesson {
             saved_timeline: None,
             allows_changes: false,
         };
-        if lesson.progress.show_text(&mut TimelineHost(timeline)) {
+        if lesson.progress.show_text(timeline) {
             lesson.advance(timeline);
         }
         lesson
@@ -106,7 +106,7 @@ impl SimLesson {
     /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
     fn advance(&mut self, timeline: &mut Timeline) {
         loop {
-            if !self.run_lines(timeline) || !self.progress.show_text(&mut TimelineHost(timeline)) {
+            if !self.run_lines(timeline) || !self.progress.show_text(timeline) {
                 return;
             }
         }
@@ -129,7 +129,7 @@ impl SimLesson {
                 self.line_started_at = timeline.now();
                 return false;
             }
-            self.progress.play_line(&mut TimelineHost(timeline));
+            self.progress.play_line(timeline);
             if !self.progress.is_running() {
                 return false;
             }
@@ -222,9 +222,9 @@ impl SimLessonDriver for SimLesson {
             }
             let has_passed = matches!(self.pending.take(), Some(PendingWait::Time(_)));
             if has_passed {
-                self.progress.skip_line(&TimelineHost(timeline));
+                self.progress.skip_line(timeline);
             } else {
-                self.progress.play_line(&mut TimelineHost(timeline));
+                self.progress.play_line(timeline);
             }
             if self.progress.is_running() {
                 self.advance(timeline);
@@ -247,7 +247,7 @@ impl SimLessonDriver for SimLesson {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::player::{LessonHost, LessonPlayer, SimHost};
+    use crate::player::{LessonHost, LessonPlayer, initial_timeline};
     use kafkarium_lessons::parse_builtin;
     use kafkarium_observer::lesson_model::LessonFocus;
     use kafkarium_observer::view::PartitionName;
@@ -286,11 +286,11 @@ mod tests {
         let view = lesson.view(timeline.now());
         assert_eq!((view.state, view.score, view.scene), (LessonState::Finished, (1, 2), 8));
         let definition = parse_builtin("leader-failover").expect("it ships");
-        let mut host = SimHost::from_lesson(&definition);
+        let mut host = initial_timeline(&definition);
         let mut player = LessonPlayer::new(Arc::new(definition));
         while player.play_next(&mut host).is_some() {}
         assert_eq!(host.elapsed(), Duration::from_millis(timeline.now().as_millis()));
-        assert_eq!(host.timeline().steps(), timeline.steps());
+        assert_eq!(host.steps(), timeline.steps());
     }
 
     #[test]

@@ -8,7 +8,7 @@
 use super::certificate::{Purpose, Validity, certificate_pem, parameters};
 use super::files;
 use jiff::{Span, Timestamp};
-use kafkarium_admin::net::x509;
+use kafkarium_net::x509;
 use rcgen::{Issuer, KeyPair, PublicKeyData};
 use ring::rand::{SecureRandom, SystemRandom};
 use rustls::pki_types::pem::PemObject;
@@ -138,9 +138,9 @@ mod tests {
     use super::*;
     use crate::security::cert_resolver::{CertResolver, CertState, ClientAuth};
     use crate::security::{keystore, subject};
-    use kafkarium_admin::client_config::keystores;
-    use kafkarium_admin::net::tls::crypto_provider;
     use kafkarium_client::secret::Secret;
+    use kafkarium_net::client_config::keystores;
+    use kafkarium_net::tls::crypto_provider;
     use rustls::pki_types::ServerName;
     use rustls::sign::{CertifiedKey, SingleCertAndKey};
     use rustls::{ClientConfig, ClientConnection, Error, ServerConnection};

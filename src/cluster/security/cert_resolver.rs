@@ -7,7 +7,7 @@
 use super::authority::{CertAuthority, Member};
 use super::certificate::Purpose;
 use super::verifier::ClientVerifier;
-use kafkarium_admin::net::tls::crypto_provider;
+use kafkarium_net::tls::crypto_provider;
 use rustls::ServerConfig;
 use rustls::server::NoServerSessionStorage;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

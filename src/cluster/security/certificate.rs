@@ -4,7 +4,7 @@
 //! key identifier, and the key usage.
 //!
 //! Not here: where certificates are stored (`authority.rs`), and reading other certificates
-//! (`admin/client_config/keystores.rs`).
+//! (`net/client_config/keystores.rs`).
 
 use jiff::Timestamp;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};

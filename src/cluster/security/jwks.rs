@@ -3,9 +3,9 @@
 //!
 //! Not here: checking a token (`engine/access/jwt.rs`).
 
-use kafkarium_admin::net::http;
 use kafkarium_engine::access::jwt::{ExpectedClaims, JwtValidator};
 use kafkarium_engine::config::ClusterConfig;
+use kafkarium_net::http;
 use std::time::Duration;
 
 /// The setting with the URL of the keys.

@@ -1,8 +1,8 @@
 //! Writes PKCS12 stores for Java clients with `p12-keystore`: a key with its certificates, or a trusted CA.
 //!
-//! Not here: reading them (`admin/client_config/pkcs12.rs`).
+//! Not here: reading them (`net/client_config/pkcs12.rs`).
 
-use kafkarium_admin::client_config::pkcs12;
+use kafkarium_net::client_config::pkcs12;
 use p12_keystore::{Certificate, KeyStore, KeyStoreEntry, PrivateKey, PrivateKeyChain};
 use rcgen::KeyPair;
 use rustls::pki_types::CertificateDer;

@@ -3,7 +3,7 @@
 //! Invariants: only the owner can read the files with keys and passwords, and `Debug` never prints them; without a secured listener none of this
 //! runs.
 //!
-//! Not here: connections (`cluster/live`), authorization (`engine/access`), and connections to other clusters (`admin/client_config`).
+//! Not here: connections (`cluster/live`), authorization (`engine/access`), and connections to other clusters (`net/client_config`).
 
 pub mod authority;
 pub mod cert_resolver;

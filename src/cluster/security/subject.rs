@@ -3,7 +3,7 @@
 //! `x509-parser` has another spelling. Java 17 reads every string type as UTF-8, which garbles some: the rules here are
 //! those of Java 25.
 
-use kafkarium_admin::net::x509;
+use kafkarium_net::x509;
 use x509_parser::asn1_rs::{Any, Class, Tag, ToDer};
 use x509_parser::num_bigint::BigUint;
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};

@@ -1,10 +1,10 @@
 //! Checks the certificates of clients against the cluster's CA: version 3 with `rustls`, version 1 with
-//! `admin/net/x509.rs`.
+//! `net/x509.rs`.
 //!
 //! Invariant: an accepted certificate has a subject that can be written as a principal.
 
 use super::subject::distinguished_name;
-use kafkarium_admin::net::x509;
+use kafkarium_net::x509;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, UnixTime};

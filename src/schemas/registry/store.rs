@@ -9,12 +9,12 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::tcp_transport::TcpTransport;
-use kafkarium_admin::wall_ms;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
+use kafkarium_net::ClientDriver;
+use kafkarium_net::tcp_transport::TcpTransport;
+use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::VecDeque;

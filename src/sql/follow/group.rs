@@ -6,14 +6,14 @@
 //!
 //! Not here: the processing of a record.
 
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::{MemberEvent, MemberOptions, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{GroupOffsets, TransactionOptions, TransactionOutcome, TransactionalProducer};
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_workload::any_consumer::LEAVE_TIMEOUT_MS;

@@ -6,11 +6,11 @@
 //! Not here: the processing of records (`consumers`), and the consumers for the ledger (`ledger_consumer`).
 
 use crate::consumers::PacedConsumer;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_command::Acknowledgement;
 use kafkarium_command::values::Rate;
 use kafkarium_engine::time::Instant;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;

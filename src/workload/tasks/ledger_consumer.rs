@@ -3,10 +3,10 @@
 //! It is in no group, because group members can be paused, slowed down and killed, and the ledger has to find every
 //! record.
 
+use super::{WorkloadShared, lock};
 use crate::consumers::LedgerConsumer;
-use crate::{WorkloadShared, lock};
-use kafkarium_admin::net::ClientDriver;
 use kafkarium_client::consumer::StartOffset;
+use kafkarium_net::ClientDriver;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;

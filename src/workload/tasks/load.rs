@@ -4,18 +4,19 @@
 
 use super::consumer::ConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
+use super::{WorkloadShared, lock};
 use crate::consumers::PacedConsumer;
 use crate::load::{LoadProducer, LoadStatus};
 use crate::source::RecordSource;
-use crate::{DEMO, WorkloadShared, demo, lock};
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::wall_ms;
+use crate::{DEMO, demo};
 use kafkarium_client::RequestTarget;
 use kafkarium_client::admin::AdminCall;
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::ProduceOptions;
 use kafkarium_engine::time::Instant;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::wall_ms;
 use kafkarium_observer::ledger::LoadId;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;

@@ -2,9 +2,9 @@
 //!
 //! Not here: the next step (`admin::reassignment`).
 
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_admin::reassignment::{Reassigner, ReassignmentRunner};
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;

@@ -4,14 +4,15 @@
 
 use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, transfer_producer};
 use crate::to_tail_record;
-use kafkarium_admin::groups::topic_lock::{GroupMembership, TopicLock};
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_admin::groups::topic_lock::GroupMembership;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
 use kafkarium_client::copying::Copier;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::{GroupOffsets, TransactionOutcome, TransactionalProducer};
 use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::topic_lock::TopicLock;
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};

@@ -7,10 +7,7 @@ use super::{
     DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, abort_outcome_with, largest_record, transfer_producer,
 };
 use crate::to_tail_record;
-use kafkarium_admin::groups::topic_lock::{GroupMembership, TopicLock};
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
-use kafkarium_admin::wall_ms;
+use kafkarium_admin::groups::topic_lock::GroupMembership;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, ProcessedOffsets, is_error_header};
 use kafkarium_client::member::OffsetAndEpoch;
@@ -18,6 +15,10 @@ use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{GroupOffsets, Transaction, TransactionOutcome};
 use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
+use kafkarium_net::topic_lock::TopicLock;
+use kafkarium_net::wall_ms;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;

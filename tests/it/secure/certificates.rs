@@ -38,7 +38,7 @@ impl TestCa {
 
 /// How a broker that is `leaf` speaks TLS. With `clients` it wants certificates that this authority vouches for.
 pub fn server_tls_config(leaf: &IssuedCertificate, clients: Option<&TestCa>) -> Arc<ServerConfig> {
-    let provider = Arc::new(kafkarium_admin::net::tls::crypto_provider());
+    let provider = Arc::new(kafkarium_net::tls::crypto_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
     let builder = builder.expect("versions");
     let builder = match clients {

@@ -4,7 +4,7 @@ use super::run;
 use crate::support::{ServerProcess, eventually, free_ports};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use kafkarium_admin::net::http;
+use kafkarium_net::http;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use rustls::pki_types::CertificateDer;

@@ -3,7 +3,7 @@
 //! Invariants: only data in view is requested, expensive data rarely, and no request is repeated before its response. The budget always holds. A
 //! broker that does not answer gets one small request from time to time, until it answers.
 //!
-//! Not here: connections and API versions (`admin::net`), and the meaning of responses (`remote_state`, `feed`).
+//! Not here: connections and API versions (`net`), and the meaning of responses (`remote_state`, `feed`).
 
 mod build;
 mod poll_kind;
@@ -12,11 +12,11 @@ use super::budget::RequestBudget;
 use super::feed::INITIAL_POLL_BROKERS_MAX;
 use super::remote_state::{GroupKind, RemoteState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
-use kafkarium_admin::net::address::Address;
-use kafkarium_admin::wall_ms;
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
 use kafkarium_command::Predicate;
 use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_net::address::Address;
+use kafkarium_net::wall_ms;
 use kafkarium_observer::view::DataKind;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

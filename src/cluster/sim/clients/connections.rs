@@ -1,4 +1,4 @@
-//! The connections of a simulated client, like `admin/net/mod.rs` over TCP: one to each broker, another one to
+//! The connections of a simulated client, like `net/driver.rs` over TCP: one to each broker, another one to
 //! a coordinator, and those of a second machine. The first request on each is ApiVersions. A request without a response
 //! in time closes its connection. Responses arrive in the order of the requests.
 //!

@@ -207,8 +207,8 @@ impl SimTransport<'_> {
 }
 
 impl Transport for SimTransport<'_> {
-    fn wall_ms(&self) -> i64 {
-        wall_time(self.timeline.now()).0
+    fn wall_ms(&self) -> Option<i64> {
+        Some(wall_time(self.timeline.now()).0)
     }
 
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {

@@ -10,8 +10,8 @@
 
 use super::encryption::{self, KeyStoreError, Password};
 use super::pkcs12;
-use crate::net::tls::ClientIdentity;
-use crate::net::x509;
+use crate::tls::ClientIdentity;
+use crate::x509;
 use ::pkcs12::pbe_params::EncryptedPrivateKeyInfo;
 use kafkarium_client::secret::Secret;
 use p12_keystore::Pkcs12Archive;
@@ -289,7 +289,7 @@ fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeySt
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::net::tls::{TlsClient, TlsOptions};
+    use crate::tls::{TlsClient, TlsOptions};
 
     /// Stores of `keytool` and `openssl`, each with the password `changeit`.
     macro_rules! store {
@@ -328,7 +328,7 @@ mod tests {
         ] {
             let found =
                 identity(store, changeit.as_ref(), password(key).as_ref()).unwrap_or_else(|reason| panic!("{reason}"));
-            let verification = crate::net::tls::CertVerification::Disabled;
+            let verification = crate::tls::CertVerification::Disabled;
             TlsClient::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() })
                 .expect("the key fits the certificate");
         }
@@ -346,7 +346,7 @@ mod tests {
         } else {
             identity(bytes, password(secret).as_ref(), None)?
         };
-        let (length, verification) = (found.chain.len(), crate::net::tls::CertVerification::Disabled);
+        let (length, verification) = (found.chain.len(), crate::tls::CertVerification::Disabled);
         TlsClient::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() }).map(|_| length)
     }
 

@@ -16,9 +16,9 @@ mod properties;
 mod providers;
 mod unsecured;
 
-use crate::net::address::{self, Address};
-use crate::net::config::{ConnectionConfig, RegistryConfig};
-use crate::net::tls::{CertVerification, ClientIdentity, TlsClient, TlsOptions};
+use crate::address::{self, Address};
+use crate::config::{ConnectionConfig, RegistryConfig};
+use crate::tls::{CertVerification, ClientIdentity, TlsClient, TlsOptions};
 use kafkarium_client::secret::Secret;
 use keys::KeySupport;
 use rustls::pki_types::CertificateDer;

@@ -4,11 +4,10 @@
 //! Invariants: existing topics are never changed. At the end the lesson's topics are deleted, its clients stopped and
 //! its faults removed, also after an error.
 //!
-//! Not here: the sequence of a lesson (`play`), and the requests to the cluster (`hosts::attached`).
+//! Not here: the sequence of a lesson (`player`), and the requests to the cluster.
 
-use super::host::{LessonHost, SimHost};
-use super::play::is_same_output;
 use crate::attached::{AttachedBackend, AttachedCluster, unsupported_reason};
+use crate::player::{LessonHost, is_same_output};
 use kafkarium_admin::groups::HAS_MEMBERS;
 use kafkarium_command::predicate::{Comparison, GroupMetric, PartitionMetric, PredicateResult};
 use kafkarium_command::{
@@ -381,10 +380,6 @@ impl LessonHost for AttachedLessonHost {
         }
     }
 
-    fn is_deterministic(&self) -> bool {
-        false
-    }
-
     fn match_timeout(&self) -> Duration {
         WAIT_TIMEOUT
     }
@@ -401,14 +396,6 @@ impl LessonHost for AttachedLessonHost {
             || passes
             || is_same_output(&with_sorted_isr(output), &with_sorted_isr(expected))
             || has_own_numbers && equals_ignoring_numbers(output, expected)
-    }
-
-    fn violation(&self) -> Option<String> {
-        None
-    }
-
-    fn fork(&self) -> Option<SimHost> {
-        None
     }
 }
 

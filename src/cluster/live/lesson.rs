@@ -4,13 +4,52 @@
 //!
 //! Not here: going back, which is impossible with real sockets, and simulated clusters (`sim_lesson`).
 
-use super::host::LiveHost;
-use super::progress::LessonProgress;
-use crate::live::{LiveCluster, LiveLessonDriver};
+use super::LiveCluster;
+use crate::player::{LessonHost, LessonProgress};
+use kafkarium_command::predicate::PredicateResult;
+use kafkarium_command::{Command, CommandExecutor, Predicate, Reply};
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+/// A live cluster as the host of a lesson.
+pub struct LiveHost {
+    cluster: LiveCluster,
+    started_at: Instant,
+}
+
+impl LiveHost {
+    /// A cluster that runs and is ready.
+    pub fn new(cluster: LiveCluster) -> LiveHost {
+        LiveHost { cluster, started_at: Instant::now() }
+    }
+}
+
+impl LessonHost for LiveHost {
+    fn execute(&mut self, command: Command) -> Reply {
+        CommandExecutor::execute(&self.cluster, command)
+    }
+
+    fn advance_time(&mut self, time: Duration) {
+        std::thread::sleep(time);
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.started_at.elapsed()
+    }
+
+    fn check(&mut self, claim: &Predicate) -> PredicateResult {
+        let reply = CommandExecutor::execute(&self.cluster, Command::Expect { predicate: claim.clone() });
+        match reply {
+            Reply::Done { text, .. } => {
+                PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
+            }
+            Reply::Failed { reason, .. } => PredicateResult { holds: false, observed: reason },
+        }
+    }
+}
 
 /// The lesson's latest view, and whether it changed since it was last read.
 #[derive(Debug)]
@@ -41,21 +80,21 @@ impl LiveLesson {
             .spawn(move || run_lesson(progress, &mut LiveHost::new(cluster), &receiver, &thread_view))?;
         Ok(LiveLesson { actions, shared_view })
     }
-}
 
-impl LiveLessonDriver for LiveLesson {
-    fn handle_action(&self, action: LessonAction) {
+    /// Takes an action of the reader. It waits while another one is executed.
+    pub(super) fn handle_action(&self, action: LessonAction) {
         // Without the thread the cluster is gone, and the console ends soon.
         let _ = self.actions.send(action);
     }
 
-    fn view(&self) -> LessonView {
+    pub(super) fn view(&self) -> LessonView {
         let mut shared_view = self.shared_view.lock().unwrap_or_else(PoisonError::into_inner);
         shared_view.is_new = false;
         shared_view.view.clone()
     }
 
-    fn has_changed(&self) -> bool {
+    /// Whether the view has changed since it was last read.
+    pub(super) fn has_changed(&self) -> bool {
         self.shared_view.lock().unwrap_or_else(PoisonError::into_inner).is_new
     }
 }

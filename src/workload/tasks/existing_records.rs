@@ -7,10 +7,10 @@
 
 use super::one_shot::decode_records;
 use super::tail::tail_start;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions};
 use kafkarium_command::DisplayRecord;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::ReadRequest;
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;

@@ -3,20 +3,22 @@
 //! Invariants: a request that changes something is sent once. A request that only reads is repeated until a broker
 //! answers or the timeout has passed. A broker is addressed by its id only if its address is known.
 //!
-//! Not here: connections (`net`).
+//! Not here: connections (`driver`).
 
-use super::{Transport, rights};
-use crate::net::ClientDriver;
-use crate::net::blocking::BlockingConnection;
-use crate::net::config::ConnectionConfig;
+use crate::config::ConnectionConfig;
+use crate::{ClientDriver, scram_users, wall_ms};
+use kafkarium_admin::{Transport, rights};
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_command::{CredentialCommand, Reply};
+use kafkarium_observer::view::NewPassword;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::io;
+use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
 
@@ -179,6 +181,15 @@ impl TcpTransport {
         self.driver.is_auth_failed()
     }
 
+    /// Sets a user's password, hashed `iterations` times.
+    pub fn set_password(&self, new: &NewPassword, iterations: NonZeroU32) -> Reply {
+        scram_users::run_set_password(new, iterations, self.connection_config())
+    }
+
+    fn connection_config(&self) -> ConnectionConfig {
+        ConnectionConfig { is_read_only: !self.may_change, ..self.driver.config().clone() }
+    }
+
     fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
         let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
         // If no broker has ever answered, there is probably none.
@@ -241,9 +252,12 @@ impl TcpTransport {
 }
 
 impl Transport for TcpTransport {
-    fn open_blocking(&mut self) -> Option<Result<BlockingConnection, String>> {
-        let access = self.driver.config().clone();
-        Some(BlockingConnection::open(ConnectionConfig { is_read_only: !self.may_change, ..access }))
+    fn run_scram_command(&mut self, command: &CredentialCommand) -> Reply {
+        scram_users::run_users(command, self.connection_config())
+    }
+
+    fn wall_ms(&self) -> Option<i64> {
+        Some(wall_ms())
     }
 
     fn may_change(&self) -> bool {
@@ -256,7 +270,7 @@ impl Transport for TcpTransport {
 
     fn explain_denial(&self, error: ErrorCode, message: &str) -> Option<String> {
         let right = rights::denied_right(self.last_request.as_ref()?, error, message)?;
-        Some(right.denial_message(self.driver.config()))
+        Some(self.driver.config().denial_message(&right))
     }
 
     fn retry_after_timeout(&mut self, reason: &str) -> bool {
@@ -305,7 +319,7 @@ mod tests {
     use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
     use kafka_protocol::messages::{ApiVersionsResponse, BrokerId as WireBrokerId, MetadataResponse, TopicName};
     use kafka_protocol::protocol::StrBytes;
-    use kafkarium_command::{Reply, parse_line};
+    use kafkarium_command::parse_line;
     use kafkarium_protocol::codec;
     use std::io::{Read, Write};
     use std::net::{TcpListener, TcpStream};
@@ -354,7 +368,7 @@ mod tests {
 
     fn run(line: &str, bootstrap: &str) -> Reply {
         let mut transport = TcpTransport::new(bootstrap, "test").expect("a runtime");
-        crate::run(&parse_line(line).expect("a command"), &mut transport).expect("for any cluster")
+        kafkarium_admin::run(&parse_line(line).expect("a command"), &mut transport).expect("for any cluster")
     }
 
     fn port_of(listener: &TcpListener) -> u16 {

@@ -2,7 +2,7 @@
 //! (`OAuthBearerUnsecuredLoginCallbackHandler`), and librdkafka's `sasl.oauthbearer.config`.
 
 use super::jaas::JaasConfig;
-use crate::net::token::{TokenProvider, TokenSource, UnsecuredToken};
+use crate::token::{TokenProvider, TokenSource, UnsecuredToken};
 use serde_json::{Map, Value, json};
 
 /// The default lifetime of a token in both clients, in seconds.

@@ -1,28 +1,17 @@
-//! The only code that opens client connections. It drives the machines of `client/` over TCP, with TLS and a login if the cluster needs them. The
-//! command line, the demo workload, the console's forms and the ledger use it.
+//! [`ClientDriver`]: runs a state machine of `client/` over TCP.
 //!
 //! There is one connection per broker, and another one to a group's coordinator. If a request times out, its connection is closed, because a broker
 //! that is cut off sends no error. A response that arrives slowly does not time out. At the start, an address that does not answer delays the others
 //! by one second.
 
-pub mod account;
-pub mod address;
-pub mod blocking;
-mod compat;
-pub mod config;
-pub mod connection;
-pub mod http;
-pub mod tls;
-pub mod token;
-mod token_output;
-pub mod x509;
-
-use address::Address;
-use config::ConnectionConfig;
-use connection::{ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionActivity};
+use crate::address::Address;
+use crate::config::{self, ConnectionConfig};
+use crate::connection::{
+    self, ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionActivity, ConnectionEvent, Destination,
+    QueuedRequest,
+};
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{Client, OutgoingRequest, RequestResult, RequestTarget};
-use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -34,37 +23,6 @@ use tokio::time::Instant;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a broker refused our credentials: accounts are locked after a few wrong passwords.
 const AUTH_FAILURE_BACKOFF: Duration = Duration::from_secs(10);
-
-/// The target of a call: a broker, or one of the addresses from the configuration.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Destination {
-    Broker(BrokerId),
-    Coordinator(BrokerId),
-    Bootstrap(usize),
-}
-
-/// A message from a connection to the driver.
-enum ConnectionEvent {
-    Completed {
-        call: u64,
-        result: RequestResult,
-    },
-    /// `was_open`: requests may have been sent on it.
-    Closed {
-        destination: Destination,
-        connection_id: u64,
-        reason: String,
-        is_auth_failure: bool,
-        was_open: bool,
-    },
-}
-
-/// A call for a connection's task.
-struct QueuedRequest {
-    call: u64,
-    request: Request,
-    expects_response: bool,
-}
 
 struct Connection {
     connection_id: u64,

@@ -4,16 +4,17 @@
 //!
 //! Not here: the users' rights.
 
-use super::net::account::nonce;
-use super::net::blocking::BlockingConnection;
-use super::rights::{AccessRight, Resource};
-use super::{Transport, format_table, text};
+use super::account::nonce;
+use super::blocking::BlockingConnection;
+use super::config::ConnectionConfig;
 use bytes::Bytes;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_admin::rights::{AccessRight, Resource};
+use kafkarium_admin::{format_table, text};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::CredentialJson;
@@ -38,7 +39,7 @@ fn check_error(
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
         ErrorCode::ClusterAuthorizationFailed => {
-            Err(AccessRight::new(right, Resource::Cluster).denial_message(connection.config()))
+            Err(connection.config().denial_message(&AccessRight::new(right, Resource::Cluster)))
         }
         error => {
             let message = message.map(|message| format!(": {message}")).unwrap_or_default();
@@ -125,15 +126,10 @@ fn alter_credentials(
     results.try_for_each(|result| check_error(result.error_code, result.error_message.as_ref(), "Alter", connection))
 }
 
-/// A connection to a cluster that keeps passwords.
-fn open_connection(transport: &mut dyn Transport) -> Result<BlockingConnection, String> {
-    transport.open_blocking().unwrap_or_else(|| Err("a simulated cluster has no SCRAM users".to_owned()))
-}
-
 /// Sets a new password, hashed `iterations` times.
-pub fn run_set_password(new: &NewPassword, iterations: NonZeroU32, transport: &mut dyn Transport) -> Reply {
+pub(crate) fn run_set_password(new: &NewPassword, iterations: NonZeroU32, config: ConnectionConfig) -> Reply {
     let NewPassword { user, mechanism, password } = new;
-    let result = open_connection(transport)
+    let result = BlockingConnection::open(config)
         .and_then(|mut connection| set_password(user, *mechanism, iterations, password, &mut connection));
     match result {
         Ok(()) => Reply::with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
@@ -142,8 +138,8 @@ pub fn run_set_password(new: &NewPassword, iterations: NonZeroU32, transport: &m
 }
 
 /// Runs a command about SCRAM users.
-pub fn run_users(command: &CredentialCommand, transport: &mut dyn Transport) -> Reply {
-    let reply = open_connection(transport).and_then(|mut connection| match command {
+pub(crate) fn run_users(command: &CredentialCommand, config: ConnectionConfig) -> Reply {
+    let reply = BlockingConnection::open(config).and_then(|mut connection| match command {
         CredentialCommand::List => list_users(&mut connection),
         CredentialCommand::Remove { name } => remove_user(name, &mut connection),
     });

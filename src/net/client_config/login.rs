@@ -4,9 +4,9 @@
 use super::ClientProperties;
 use super::jaas::{self, JaasConfig};
 use super::unsecured;
-use crate::net::account::{CredentialSource, SaslAccount};
-use crate::net::address::Address;
-use crate::net::token::{TokenEndpoint, TokenProvider, TokenSource};
+use crate::account::{CredentialSource, SaslAccount};
+use crate::address::Address;
+use crate::token::{TokenEndpoint, TokenProvider, TokenSource};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use std::path::PathBuf;

@@ -7,15 +7,15 @@
 //!
 //! Not here: the output format.
 
-use super::Transport;
-use super::net::address::Address;
-use super::net::config::ConnectionConfig;
-use super::net::connection::{
+use super::address::Address;
+use super::config::ConnectionConfig;
+use super::connection::{
     ActivityTracker, BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, connect, prefetch_token, resolve,
 };
 use super::tcp_transport::TcpTransport;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_protocol::api::ApiKey;

@@ -9,7 +9,7 @@
 use super::account;
 use super::address::Address;
 use super::config::ConnectionConfig;
-use super::{ConnectionEvent, QueuedRequest, compat, tls};
+use super::{compat, tls};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
@@ -18,6 +18,7 @@ use kafkarium_client::login::{LoginError, LoginSession, SaslLogin};
 use kafkarium_client::{RequestResult, newest_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
+use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
@@ -49,6 +50,37 @@ const CLIENT_CERT_REJECTED: &str = "it rejects the client certificate";
 const SASL_AUTHENTICATE: i16 = 36;
 /// A session is renewed after this part of its lifetime (Kafka's clients do it between 85 and 95 %).
 const REAUTH_FRACTION: f64 = 0.85;
+
+/// The target of a call: a broker, or one of the addresses from the configuration.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Destination {
+    Broker(BrokerId),
+    Coordinator(BrokerId),
+    Bootstrap(usize),
+}
+
+/// A message from a connection to the driver.
+pub(super) enum ConnectionEvent {
+    Completed {
+        call: u64,
+        result: RequestResult,
+    },
+    /// `was_open`: requests may have been sent on it.
+    Closed {
+        destination: Destination,
+        connection_id: u64,
+        reason: String,
+        is_auth_failure: bool,
+        was_open: bool,
+    },
+}
+
+/// A call for a connection's task.
+pub(super) struct QueuedRequest {
+    pub call: u64,
+    pub request: Request,
+    pub expects_response: bool,
+}
 
 /// The steps to a response from a broker, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

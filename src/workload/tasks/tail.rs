@@ -8,11 +8,11 @@
 
 use super::lock;
 use super::one_shot::decode_records;
-use kafkarium_admin::net::ClientDriver;
-use kafkarium_admin::net::config::ConnectionConfig;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::DisplayRecord;
+use kafkarium_net::ClientDriver;
+use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{ReadRequest, TailBatch, TailStart};
 use kafkarium_schemas::cache::SchemaCache;
 use std::collections::VecDeque;

@@ -1,0 +1,38 @@
+//! Client connections to any Kafka cluster, with TLS and a login if the cluster needs them. No other crate connects to a broker.
+//!
+//! [`ClientDriver`] runs a state machine of `client/`, and [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`.
+//! [`client_config`] reads the settings of a connection from the files of Kafka's clients.
+//!
+//! Not here: which requests a client sends.
+#![forbid(unsafe_code)]
+// Only the pure core bans clocks, threads and hash tables.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods)]
+
+pub mod account;
+pub mod address;
+pub mod blocking;
+pub mod client_config;
+mod compat;
+pub mod config;
+pub mod connection;
+mod denial;
+mod driver;
+pub mod http;
+pub mod probe;
+pub mod scram_users;
+pub mod tcp_transport;
+pub mod tls;
+pub mod token;
+mod token_output;
+pub mod topic_lock;
+pub mod x509;
+
+pub use driver::ClientDriver;
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Wall time, in milliseconds since 1970 UTC.
+pub fn wall_ms() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}

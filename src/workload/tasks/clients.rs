@@ -1,0 +1,112 @@
+//! The commands that start, control and stop clients on sockets.
+
+use super::consumer::ConsumerTask;
+use super::mover::MoverTask;
+use super::{Workload, lock, one_shot};
+use crate::COMMAND_TIMEOUT;
+use crate::any_consumer::{AnyConsumer, new_member_id};
+use crate::commands::{ConsumerAction, WorkloadClients};
+use crate::consumers::PacedConsumer;
+use crate::one_shot::{ProduceJob, records_reply};
+use kafkarium_admin::reassignment::Reassigner;
+use kafkarium_client::consumer::ConsumerOptions;
+use kafkarium_command::{BackgroundConsumer, ConsumeOptions, ProduceOptions, Reply};
+use kafkarium_engine::time::Instant;
+use std::sync::mpsc;
+use std::time::Duration;
+
+/// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl WorkloadClients for &Workload {
+    fn start_demo(&mut self) -> bool {
+        Workload::start_demo(self)
+    }
+
+    fn start_load(&mut self, produce: &ProduceOptions) -> bool {
+        self.spawn_load(produce)
+    }
+
+    fn stop_loads(&mut self, name: Option<&str>) -> Vec<String> {
+        self.stop_load(name)
+    }
+
+    fn produce_once(&mut self, produce: &ProduceOptions) -> Reply {
+        let (done, outcome) = mpsc::channel();
+        let written = one_shot::write(self.shared.access(one_shot::CLIENT_ID), ProduceJob::from_command(produce));
+        self.runtime.spawn(async move {
+            // The caller may have given up.
+            let _ = done.send(written.await);
+        });
+        match outcome.recv_timeout(COMMAND_TIMEOUT + REPORT_TIMEOUT) {
+            Ok(Ok(written)) => written.to_reply(&produce.topic),
+            Ok(Err(reason)) => Reply::failed(format!("{}: {reason}", produce.topic)),
+            Err(_) => Reply::timed_out(format!("{}: not acknowledged in time", produce.topic)),
+        }
+    }
+
+    fn start_consumer(&mut self, join: &BackgroundConsumer) -> bool {
+        let mut readers = lock(&self.shared.readers);
+        if readers.get(&join.name).is_some_and(ConsumerTask::is_running) {
+            return false;
+        }
+        let ConsumeOptions { read_committed, rack, .. } = &join.consume;
+        let options =
+            ConsumerOptions { read_committed: *read_committed, rack: rack.clone(), ..ConsumerOptions::default() };
+        let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
+        let reader = PacedConsumer::from_command(join, consumer, Instant::ZERO);
+        let access = self.shared.access(&join.name);
+        readers.insert(join.name.clone(), ConsumerTask::spawn(&self.runtime, access, reader, join.rate));
+        true
+    }
+
+    fn stop_consumers(&mut self, name: Option<&str>) -> Vec<String> {
+        let readers = lock(&self.shared.readers);
+        let selected =
+            readers.iter().filter(|(known, reader)| reader.is_running() && name.is_none_or(|name| name == *known));
+        let names: Vec<String> = selected.map(|(known, _)| known.clone()).collect();
+        names.iter().for_each(|name| readers[name].leave());
+        names
+    }
+
+    fn control_consumer(&mut self, name: &str, action: ConsumerAction) -> bool {
+        let mut readers = lock(&self.shared.readers);
+        let Some(reader) = readers.get(name).filter(|reader| reader.is_running()) else { return false };
+        match action {
+            ConsumerAction::Kill => drop(readers.remove(name)),
+            ConsumerAction::Pause => reader.pause(),
+            ConsumerAction::Resume => reader.resume(),
+            ConsumerAction::Slow(rate) => reader.set_rate(rate),
+            ConsumerAction::Acknowledge(with) => return reader.set_acknowledgement(with),
+        }
+        true
+    }
+
+    fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply {
+        let (done, outcome) = mpsc::channel();
+        let read = one_shot::read(self.shared.access(one_shot::CLIENT_ID), consume.clone(), self.shared.schemas());
+        self.runtime.spawn(async move {
+            let _ = done.send(read.await);
+        });
+        // The reader has its own timeout, counted from the last record.
+        match outcome.recv() {
+            Ok(Ok(records)) => records_reply(&consume.topic, &records),
+            Ok(Err(reason)) => Reply::failed(format!("{}: {reason}", consume.topic)),
+            Err(_) => Reply::failed("the reader ended without a word"),
+        }
+    }
+
+    fn start_mover(&mut self, mover: Reassigner) {
+        let mut movers = lock(&self.movers);
+        movers.retain(MoverTask::is_running);
+        movers.push(MoverTask::spawn(&self.runtime, self.shared.access(one_shot::CLIENT_ID), mover));
+    }
+
+    fn stop_movers(&mut self) {
+        lock(&self.movers).iter().for_each(MoverTask::stop);
+    }
+
+    fn on_topic_deleted(&mut self, topic: &str) {
+        Workload::on_topic_deleted(self, topic);
+    }
+}
