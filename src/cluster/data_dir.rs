@@ -171,11 +171,6 @@ impl DataDir {
         &self.folder
     }
 
-    /// Whether the folder is removed at the end.
-    pub fn is_ephemeral(&self) -> bool {
-        self.ephemeral
-    }
-
     /// The default path of the control socket.
     pub fn default_socket(&self) -> PathBuf {
         self.folder.join(SOCKET_FILE)
@@ -313,12 +308,6 @@ fn has_log_dirs_in(folder: &Path) -> bool {
 pub fn default_folder() -> Result<PathBuf, DataDirError> {
     let strategy = etcetera::base_strategy::Xdg::new().map_err(|_| DataDirError::NoHome)?;
     Ok(strategy.data_dir().join("kafkarium"))
-}
-
-/// The folder of logs of the program itself: `$XDG_STATE_HOME/kafkarium`. `None` without a home.
-pub fn state_folder() -> Option<PathBuf> {
-    let strategy = etcetera::base_strategy::Xdg::new().ok()?;
-    Some(strategy.state_dir()?.join("kafkarium"))
 }
 
 /// The folder for files that exist as long as a process: `$XDG_RUNTIME_DIR/kafkarium`, else a folder of the user in the

@@ -44,8 +44,6 @@ const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 const SLOWEST_BYTES_PER_MS: u64 = 50;
 /// The most extra time for that, in milliseconds: a lost connection to a broker has to be noticed.
 const SEND_GRACE_MS_MAX: u64 = 10_000;
-/// How [`tls::explain_tls_error`] begins if the other side rejects our certificate.
-const CLIENT_CERT_REJECTED: &str = "it rejects the client certificate";
 /// The key of `SaslAuthenticate`, which our own brokers do not serve.
 const SASL_AUTHENTICATE: i16 = 36;
 /// A session is renewed after this part of its lifetime (Kafka's clients do it between 85 and 95 %).
@@ -105,6 +103,8 @@ pub enum ConnectErrorKind {
     Closed,
     /// The broker refused our credentials: an immediate retry would only lock the account.
     AuthFailed,
+    /// The other side rejected our certificate.
+    ClientCertRejected,
     /// Anything else.
     Other,
 }
@@ -125,17 +125,20 @@ impl ConnectError {
     }
 
     fn from_io(step: ConnectStep, error: &io::Error) -> ConnectError {
+        let kind = if tls::rejects_client_certificate(error) {
+            ConnectErrorKind::ClientCertRejected
+        } else {
+            ConnectErrorKind::Other
+        };
         if let Some(cause) = tls::tls_cause(error) {
-            return ConnectError::new(
-                ConnectStep::Tls,
-                tls::explain_tls_error(cause, "it").unwrap_or_else(|| cause.to_string()),
-            );
+            let reason = tls::explain_tls_error(cause, "it").unwrap_or_else(|| cause.to_string());
+            return ConnectError { step: ConnectStep::Tls, kind, reason };
         }
         match error.kind() {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
                 ConnectError { kind: ConnectErrorKind::Closed, ..ConnectError::new(step, "it closed the connection") }
             }
-            _ => ConnectError::new(step, error),
+            _ => ConnectError { step, kind, reason: error.to_string() },
         }
     }
 
@@ -151,7 +154,7 @@ impl ConnectError {
     /// The error as a client with this access has to read it: without a client certificate, the broker cannot have rejected one. Before TLS 1.3 Java's
     /// brokers report that all the same.
     pub(crate) fn clarify_for(self, access: &ConnectionConfig) -> ConnectError {
-        if access.has_client_certificate || !self.reason.starts_with(CLIENT_CERT_REJECTED) {
+        if access.has_client_certificate || self.kind != ConnectErrorKind::ClientCertRejected {
             return self;
         }
         ConnectError { reason: "it requires a client certificate: ssl.keystore.location".to_owned(), ..self }

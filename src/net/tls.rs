@@ -287,13 +287,39 @@ impl ServerCertVerifier for ServerVerifier {
     }
 }
 
+/// The alerts with which a server rejects a client's certificate.
+const CERTIFICATE_ALERTS: [AlertDescription; 5] = [
+    AlertDescription::UnknownCA,
+    AlertDescription::BadCertificate,
+    AlertDescription::CertificateUnknown,
+    AlertDescription::CertificateExpired,
+    AlertDescription::AccessDenied,
+];
+
 /// A handshake error, with what to do.
 fn explain_handshake_error(error: io::Error, host: &str) -> io::Error {
     if error.kind() == io::ErrorKind::UnexpectedEof {
         return io::Error::other("it closed the connection while TLS began: it may speak plain text there");
     }
     let explanation = tls_cause(&error).and_then(|cause| explain_tls_error(cause, host));
-    explanation.map_or(error, io::Error::other)
+    let rejects_client_certificate = rejects_client_certificate(&error);
+    explanation.map_or(error, |message| io::Error::other(HandshakeError { message, rejects_client_certificate }))
+}
+
+/// A failed handshake, explained for the user.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+struct HandshakeError {
+    message: String,
+    rejects_client_certificate: bool,
+}
+
+/// Whether the other side ended the connection because of our certificate.
+pub(crate) fn rejects_client_certificate(error: &io::Error) -> bool {
+    match error.get_ref().and_then(|cause| cause.downcast_ref::<HandshakeError>()) {
+        Some(handshake) => handshake.rejects_client_certificate,
+        None => matches!(tls_cause(error), Some(Error::AlertReceived(alert)) if CERTIFICATE_ALERTS.contains(alert)),
+    }
 }
 
 /// The TLS error behind a connection error. Some come after the handshake: a broker checks our certificate after we have checked its own.
@@ -339,11 +365,7 @@ pub fn explain_tls_error(error: &Error, host: &str) -> Option<String> {
         Error::InvalidMessage(_) => "it does not speak TLS there".to_owned(),
         Error::AlertReceived(alert) => match alert {
             AlertDescription::CertificateRequired => "it requires a client certificate: ssl.keystore.location".to_owned(),
-            AlertDescription::UnknownCA
-            | AlertDescription::BadCertificate
-            | AlertDescription::CertificateUnknown
-            | AlertDescription::CertificateExpired
-            | AlertDescription::AccessDenied => format!("it rejects the client certificate ({alert:?})"),
+            alert if CERTIFICATE_ALERTS.contains(alert) => format!("it rejects the client certificate ({alert:?})"),
             AlertDescription::HandshakeFailure => format!(
                 "it has no version of TLS and cipher suite in common with us ({alert:?}), or a key that is not supported, such \
                  as P-521: it needs one of {SUPPORTED_KEYS}"

@@ -4,7 +4,8 @@
 //!
 //! Not here: the assignments of groups that are no consumer groups.
 
-use super::super::{AdminError, Transport, check_error, format_table, pluralize, send_request, topics};
+use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
+use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
 use super::{PLACEHOLDER, PartitionOffsets, coordinator, fetch_committed, group_id, shares, topic_metadata};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
@@ -20,43 +21,13 @@ use kafkarium_protocol::consumer_protocol::decode_assignment;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, streams};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type whose assignments can be read.
 const CONSUMER: &str = "consumer";
 /// How older brokers report a group that does not exist.
 const DEAD: &str = "Dead";
-/// This much of an id distinguishes members with the same name.
-const ID_CHARS: usize = 4;
-
-/// A group, with any protocol.
-pub(super) struct GroupDescription {
-    pub(super) state: String,
-    pub(super) protocol_type: String,
-    /// The protocol that the members chose, or the coordinator's assignor.
-    pub(super) protocol: String,
-    /// The epochs of a group with the newer protocol: its own and its assignment's.
-    pub(super) epochs: Option<(i32, i32)>,
-    pub(super) members: Vec<MemberDescription>,
-}
-
-pub(super) struct MemberDescription {
-    pub(super) id: String,
-    pub(super) instance: Option<String>,
-    pub(super) client: String,
-    pub(super) host: String,
-    pub(super) epoch: Option<i32>,
-    pub(super) assigned: Vec<(String, i32)>,
-    /// Its tasks, in a group of Kafka Streams.
-    pub(super) tasks: Vec<String>,
-}
-
-impl MemberDescription {
-    fn name(&self) -> &str {
-        self.instance.as_deref().unwrap_or(&self.client)
-    }
-}
 
 /// Describes a group, with the newer protocol if it is not a classic group.
 pub(super) fn describe_group(
@@ -234,19 +205,6 @@ fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
     }
 }
 
-/// The name of each member, by its id: its instance or client id, with the end of its member id if another has the same name.
-pub(super) fn member_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
-    let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
-    let name = |member: &MemberDescription| match alike(member.name()) {
-        1 => member.name().to_owned(),
-        _ => {
-            let from = member.id.char_indices().rev().nth(ID_CHARS - 1).map_or(0, |(at, _)| at);
-            format!("{} …{}", member.name(), &member.id[from..])
-        }
-    };
-    members.iter().map(|member| (member.id.as_str(), name(member))).collect()
-}
-
 pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let coordinator = coordinator(name, transport)?;
     let group = describe_group(name, coordinator, transport)?;
@@ -326,33 +284,4 @@ fn format_idle_members(group: &GroupDescription, names: &BTreeMap<&str, String>)
     // The assignments of other types of members, such as Connect's tasks, are not shown.
     let what = if group.protocol_type == CONSUMER { "without a partition" } else { "members" };
     (!idle.is_empty()).then(|| format!("{what}: {}", idle.join(", ")))
-}
-
-pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: BrokerId) -> String {
-    let epochs = match group.epochs {
-        Some((epoch, assigned)) if epoch != assigned => format!("epoch {epoch}, assigned {assigned} · "),
-        Some((epoch, _)) => format!("epoch {epoch} · "),
-        None => String::new(),
-    };
-    format!(
-        "{name}: {} · {} · {epochs}coordinator {coordinator} · {}",
-        group.state,
-        if group.protocol.is_empty() { "no protocol" } else { group.protocol.as_str() },
-        pluralize(group.members.len(), "member"),
-    )
-}
-
-pub(super) fn group_json(name: &str, group: &GroupDescription, coordinator: BrokerId, partitions: Vec<Value>) -> Value {
-    let members = group.members.iter().map(|member| {
-        json!({
-            "member": member.id, "instance": member.instance, "client": member.client, "host": member.host,
-            "epoch": member.epoch, "tasks": (group.protocol_type == STREAMS_GROUP_TYPE).then_some(&member.tasks),
-        })
-    });
-    json!({
-        "group": name, "state": group.state, "protocol_type": group.protocol_type, "protocol": group.protocol,
-        "epoch": group.epochs.map(|(epoch, _)| epoch),
-        "assignment_epoch": group.epochs.map(|(_, assigned)| assigned),
-        "coordinator": coordinator, "members": members.collect::<Vec<_>>(), "partitions": partitions,
-    })
 }

@@ -6,6 +6,7 @@
 //! Not here: membership in a group.
 
 mod describe;
+mod description;
 pub mod offsets;
 mod shares;
 pub mod topic_lock;

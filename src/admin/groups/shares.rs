@@ -4,11 +4,11 @@
 //! Invariant: the start offset changes only while the group has no members, as the cluster requires.
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
-use super::describe::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
+use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
 use super::{PLACEHOLDER, PartitionOffsets, group_id, topic_metadata};
 use kafka_protocol::messages::alter_share_group_offsets_request as alter;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::share_group_describe_response as told;
+use kafka_protocol::messages::share_group_describe_response;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
 };
@@ -32,15 +32,15 @@ pub(super) fn describe_share_group(
     };
     let Some(found) = response.groups.into_iter().next() else { return Ok(None) };
     check_error(group, found.error_code, found.error_message.as_ref())?;
-    let owns = |assignment: &told::Assignment| {
+    let owns = |assignment: &share_group_describe_response::Assignment| {
         let topics = assignment.topic_partitions.iter();
-        let of = |topic: &told::TopicPartitions| {
+        let of = |topic: &share_group_describe_response::TopicPartitions| {
             let name = topic.topic_name.0.to_string();
             topic.partitions.iter().map(|partition| (name.clone(), *partition)).collect::<Vec<_>>()
         };
         topics.flat_map(of).collect()
     };
-    let member = |member: told::Member| MemberDescription {
+    let member = |member: share_group_describe_response::Member| MemberDescription {
         tasks: Vec::new(),
         assigned: owns(&member.assignment),
         id: member.member_id.to_string(),

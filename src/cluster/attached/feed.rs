@@ -6,6 +6,7 @@
 //!
 //! Not here: the resulting view (`observation`).
 
+use super::poller::INITIAL_POLL_BROKERS_MAX;
 use super::poller::Poller;
 use super::remote_state::{BROKER_EPOCH, RemoteState};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -23,8 +24,6 @@ use std::sync::Arc;
 
 /// Why a broker is silent that metadata omits, because the controller fenced it.
 const NOT_LISTED: &str = "the cluster does not name it any more";
-/// This many brokers answer within the first second, even with the smallest budget.
-pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
 /// A client that was given no port.
 const NO_PORT: u16 = 0;
 

@@ -1,8 +1,7 @@
 //! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
 
 use super::handle::AttachedCluster;
-use crate::execute::with_http_url;
-use crate::racks;
+use crate::execute::{ClusterStatus, PartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, ClusterQuery};
@@ -50,54 +49,39 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         let watch = cluster.inner.observed();
         (watch.observer.controller(), watch.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
     };
-    let mut lines = vec![match (health, controller) {
+    let headline = match (health, controller) {
         (ClusterHealth::Unreachable, _) if attached.is_login_refused() => format!("{name}: login refused"),
         (ClusterHealth::Unreachable, _) => format!("{name}: no broker answers"),
         (_, Some(id)) => format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len()),
         (_, None) => format!("{name}: {up} of {} brokers answer", view.brokers.len()),
-    }];
-    let racks = racks::describe(view.brokers.iter().map(|card| (card.id, card.rack.as_deref())));
-    lines.extend(racks.as_ref().map(|(text, _)| text.clone()));
-    let others = view.brokers.iter().filter(|card| card.state != BrokerState::Running);
-    let how = |state: &BrokerState| match state {
+    };
+    let describe_state = |state: &BrokerState| match state {
         // A client cannot see that a broker starts.
         BrokerState::Starting => "no answer yet".to_owned(),
         state => state.description(),
     };
-    lines.extend(others.map(|card| format!("broker {}: {}", card.id, how(&card.state))));
+    let counts =
+        PartitionCounts { all: totals.partitions.into(), leaderless: totals.no_leader.into(), under_replicated };
+    let status = ClusterStatus {
+        brokers: view.brokers.iter().map(|card| (card.id, &card.state, card.rack.as_deref())).collect(),
+        controller,
+        partitions: (health != ClusterHealth::Unreachable).then_some(counts),
+    };
+    let (mut lines, mut data) = status.describe(headline, describe_state);
     if view.brokers.is_empty() {
         lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
     }
-    if health != ClusterHealth::Unreachable {
-        let partitions = |number: u32| pluralize(number as usize, "partition");
-        lines.push(format!(
-            "{}, {} without a leader, {} under-replicated",
-            partitions(totals.partitions),
-            totals.no_leader,
-            under_replicated
-        ));
+    if status.partitions.is_some() {
         lines.extend(reassignment_progress(&totals));
+        data["partitions"]["moving"] = json!(totals.moving);
     }
     let (missing, unavailable) = unavailable_parts(cluster, &attached);
     lines.extend(missing);
-    let states = view.brokers.iter().map(|card| (card.id.to_string(), json!(card.state.name())));
-    let data = json!({
-        "cluster": name,
-        "health": health.name(),
-        "racks": racks.map(|(_, data)| data),
-        "brokers": states.collect::<serde_json::Map<_, _>>(),
-        "controller": controller.map(|id| id.0),
-        "partitions": (health != ClusterHealth::Unreachable).then(|| {
-            json!({
-                "all": totals.partitions,
-                "leaderless": totals.no_leader,
-                "under_replicated": under_replicated,
-                "moving": totals.moving,
-            })
-        }),
-        "silence": attached.connection_errors.iter().map(|(address, cause)| json!({ "address": address, "why": cause })).collect::<Vec<_>>(),
-        "not_seen": unavailable,
-    });
+    let errors = attached.connection_errors.iter().map(|(address, cause)| json!({ "address": address, "why": cause }));
+    data["cluster"] = json!(name);
+    data["health"] = json!(health.name());
+    data["silence"] = errors.collect();
+    data["not_seen"] = unavailable.into();
     (health, with_http_url(Reply::with_data(lines.join("\n"), data), view.host.http.as_deref()))
 }
 

@@ -13,7 +13,7 @@ pub mod pipelines;
 mod status;
 mod tap;
 
-pub use status::with_http_url;
+pub use status::{ClusterStatus, PartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};

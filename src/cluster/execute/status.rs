@@ -1,13 +1,60 @@
 //! `status`: the health of the cluster in a few lines.
 
-use super::{BrokerInfo, Host};
+use super::Host;
 use crate::racks;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::pluralize;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::view::BrokerState;
-use serde_json::json;
+use kafkarium_protocol::ids::BrokerId;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// What `status` reports for every cluster, hosted or attached.
+pub struct ClusterStatus<'a> {
+    /// The id, the state and the rack of each broker.
+    pub brokers: Vec<(BrokerId, &'a BrokerState, Option<&'a str>)>,
+    pub controller: Option<BrokerId>,
+    /// `None` if no broker answers.
+    pub partitions: Option<PartitionCounts>,
+}
+
+/// The number of partitions, and of those with a problem.
+#[derive(Clone, Copy, Serialize)]
+pub struct PartitionCounts {
+    pub all: u64,
+    pub leaderless: u64,
+    pub under_replicated: u64,
+}
+
+impl ClusterStatus<'_> {
+    pub fn running_brokers(&self) -> usize {
+        self.brokers.iter().filter(|(_, state, _)| **state == BrokerState::Running).count()
+    }
+
+    /// The lines of the reply, from `headline` on, and its JSON object. A host appends what only it knows.
+    pub fn describe(&self, headline: String, describe_state: impl Fn(&BrokerState) -> String) -> (Vec<String>, Value) {
+        let (racks_line, racks) = racks::describe(self.brokers.iter().map(|(id, _, rack)| (*id, *rack))).unzip();
+        let mut lines: Vec<String> = [headline].into_iter().chain(racks_line).collect();
+        let not_running = self.brokers.iter().filter(|(_, state, _)| **state != BrokerState::Running);
+        lines.extend(not_running.map(|(id, state, _)| format!("broker {id}: {}", describe_state(state))));
+        lines.extend(self.partitions.map(|PartitionCounts { all, leaderless, under_replicated }| {
+            format!(
+                "{}, {leaderless} without a leader, {under_replicated} under-replicated",
+                pluralize(all as usize, "partition")
+            )
+        }));
+        let states = self.brokers.iter().map(|(id, state, _)| (id.to_string(), json!(state.name())));
+        let data = json!({
+            "racks": racks,
+            "brokers": states.collect::<serde_json::Map<_, _>>(),
+            "controller": self.controller.map(|id| id.0),
+            "partitions": self.partitions,
+        });
+        (lines, data)
+    }
+}
 
 /// Adds the address of the HTTP API.
 pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
@@ -36,22 +83,23 @@ pub(super) fn execute_status(host: &mut impl Host) -> Reply {
                 ledger,
             )
         });
-    let is_up = |broker: &&BrokerInfo| broker.state == BrokerState::Running;
-    let up = brokers.iter().filter(is_up).count();
-    let mut lines = vec![match controller {
-        Some(id) => format!("{up} of {} brokers are up, {id} is the controller", brokers.len()),
-        None => format!("{up} of {} brokers are up, there is no controller", brokers.len()),
-    }];
-    let racks = racks::describe(brokers.iter().map(|broker| (broker.id, broker.rack.as_deref())));
-    lines.extend(racks.as_ref().map(|(text, _)| text.clone()));
-    let others = brokers.iter().filter(|broker| !is_up(broker));
-    lines.extend(others.map(|broker| format!("broker {}: {}", broker.id, broker.state.description())));
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
-    lines.extend(is_known.then(|| {
-        let partitions = pluralize(partitions, "partition");
-        format!("{partitions}, {leaderless} without a leader, {out_of_sync} under-replicated")
-    }));
+    let status = ClusterStatus {
+        brokers: brokers.iter().map(|broker| (broker.id, &broker.state, broker.rack.as_deref())).collect(),
+        controller,
+        partitions: is_known.then_some(PartitionCounts {
+            all: partitions as u64,
+            leaderless,
+            under_replicated: out_of_sync,
+        }),
+    };
+    let (up, all) = (status.running_brokers(), brokers.len());
+    let headline = match controller {
+        Some(id) => format!("{up} of {all} brokers are up, {id} is the controller"),
+        None => format!("{up} of {all} brokers are up, there is no controller"),
+    };
+    let (mut lines, mut data) = status.describe(headline, BrokerState::description);
     lines.push(match faults {
         0 => "no active fault".to_owned(),
         1 => "1 active fault: `heal` ends it".to_owned(),
@@ -60,18 +108,9 @@ pub(super) fn execute_status(host: &mut impl Host) -> Reply {
     lines.extend(ledger.map(|(acked, [lost, duplicated, reordered])| {
         format!("{acked} records acknowledged, {lost} lost, {duplicated} read twice, {reordered} out of order")
     }));
-    let states = brokers.iter().map(|broker| (broker.id.to_string(), json!(broker.state.name())));
-    let data = json!({
-        "racks": racks.map(|(_, data)| data),
-        "brokers": states.collect::<serde_json::Map<_, _>>(),
-        "controller": controller.map(|id| id.0),
-        "partitions": is_known.then(|| {
-            json!({ "all": partitions, "leaderless": leaderless, "under_replicated": out_of_sync })
-        }),
-        "faults": faults,
-        "records": ledger.map(|(acked, [lost, duplicated, reordered])| {
-            json!({ "acked": acked, "lost": lost, "duplicated": duplicated, "reordered": reordered })
-        }),
-    });
+    data["faults"] = json!(faults);
+    data["records"] = json!(ledger.map(|(acked, [lost, duplicated, reordered])| {
+        json!({ "acked": acked, "lost": lost, "duplicated": duplicated, "reordered": reordered })
+    }));
     Reply::with_data(lines.join("\n"), data)
 }

@@ -1,59 +1,24 @@
-//! A broker's port: bound once until the cluster ends, and used again when the broker restarts.
+//! Accepts connections on a broker's ports.
 //!
-//! Invariants: ports are bound before any broker starts, so a port in use is reported first. While a broker is
-//! suspended, only the kernel accepts connections, as for a stopped process.
+//! Invariant: while a broker is suspended, only the kernel accepts connections, as for a stopped process.
 //!
 //! Not here: connections (`conn.rs`).
 
-use crate::live::conn::{Connection, serve_connection};
+use crate::live::conn::Connection;
+use crate::live::conn_tasks::serve_connection;
 use crate::live::extra_listener::ListenerEndpoint;
 use crate::live::history::HostEvent;
 use crate::live::service::Service;
 use kafkarium_protocol::ids::ConnectionId;
-use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
-use std::net::{SocketAddr, TcpListener as StdListener};
+use std::net::TcpListener as StdListener;
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 use tokio::net::TcpListener;
 
-/// Connections that the kernel keeps until they are accepted.
-const BACKLOG: i32 = 1024;
 /// After running out of files: long enough for some to be closed.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
-
-/// Binds a port; 0 takes a free one. A dead broker's port can be bound again after [`Service::await_closed`].
-///
-/// # Errors
-/// The error of the operating system, above all `AddrInUse`.
-pub fn bind(address: SocketAddr) -> io::Result<StdListener> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    socket.set_reuse_address(true)?;
-    socket.set_nonblocking(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(BACKLOG)?;
-    Ok(socket.into())
-}
-
-/// A port that a broker keeps while it is down, so that a program that asks for a free port gets another one. Nothing listens there, so clients are refused.
-#[derive(Debug)]
-pub struct ReservedPort {
-    _socket: Socket,
-    pub address: SocketAddr,
-}
-
-/// Keeps a port, 0 a free one, before a broker listens on it. `None` if the operating system would then refuse the broker.
-pub fn reserve_port(address: SocketAddr) -> Option<ReservedPort> {
-    if !cfg!(target_os = "linux") {
-        return None;
-    }
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP)).ok()?;
-    socket.set_reuse_address(true).ok()?;
-    socket.bind(&address.into()).ok()?;
-    let address = socket.local_addr().ok()?.as_socket()?;
-    Some(ReservedPort { _socket: socket, address })
-}
 
 /// The bound ports of a broker.
 pub struct BoundPorts {
@@ -131,8 +96,10 @@ mod tests {
     use crate::live::client_link::ClientLink;
     use crate::live::flow_control::PERMIT_BYTES;
     use crate::live::host::BrokerHost;
+    use crate::live::ports::{bind, reserve_port};
     use kafkarium_protocol::frame::FrameSplitter;
     use kafkarium_protocol::ids::BrokerId;
+    use std::net::SocketAddr;
 
     #[test]
     fn the_port_of_a_service_that_was_shut_can_be_bound_at_once() {

@@ -8,11 +8,10 @@
 //!
 //! Not here: what follows from it (`pipelines`).
 
-use crate::live::supervisor::Supervisor;
 use kafkarium_observer::client_counters::ConnectionReport;
 use kafkarium_observer::observation::client_traffic::LocalProcess;
 use kafkarium_protocol::ids::ConnectionId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -40,7 +39,7 @@ pub struct ClientProcesses {
 
 impl ClientProcesses {
     /// Takes in what connections did. Returns that of connections whose process is known, or cannot be found.
-    fn resolve_pending(
+    pub fn resolve_pending(
         &mut self,
         activity: Vec<ConnectionReport>,
         ends: &BTreeMap<ConnectionId, SocketPair>,
@@ -67,51 +66,14 @@ impl ClientProcesses {
         known
     }
 
+    /// Whether reports wait for the next search.
+    pub fn has_pending(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
     /// The process of a connection, if it is known.
     pub fn process_of(&self, connection: ConnectionId) -> Option<LocalProcess> {
         self.known.get(&connection).cloned().flatten()
-    }
-}
-
-impl Supervisor {
-    /// What clients did since the last call, once their processes were searched.
-    pub(super) fn client_activity(&self, client_processes: &mut ClientProcesses) -> Vec<ConnectionReport> {
-        let slots = self.slots();
-        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
-        drop(slots);
-        let mut activity = Vec::new();
-        for (service, _) in &services {
-            activity.append(&mut service.take_accounts());
-        }
-        if activity.is_empty() && client_processes.waiting.is_empty() {
-            return activity;
-        }
-        let mut ends = BTreeMap::new();
-        for (service, address) in &services {
-            ends.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
-        }
-        client_processes.resolve_pending(activity, &ends)
-    }
-}
-
-impl Supervisor {
-    /// How many other programs are connected to brokers: processes of this machine, and other machines.
-    pub(super) fn count_external_clients(&self, client_processes: &ClientProcesses) -> usize {
-        let slots = self.slots();
-        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
-        drop(slots);
-        let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());
-        for (service, address) in &services {
-            for (id, connection) in service.connections().iter() {
-                let (client, broker) = connection.socket_addrs(*address);
-                match client_processes.process_of(*id) {
-                    Some(process) => _ = processes.insert(process.pid),
-                    None if client.ip() != broker.ip() => _ = machines.insert(client.ip()),
-                    None => {}
-                }
-            }
-        }
-        processes.iter().len() + machines.iter().len()
     }
 }
 

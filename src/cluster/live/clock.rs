@@ -8,7 +8,7 @@
 
 use kafkarium_engine::time::{Instant, WallTime};
 use std::sync::{PoisonError, RwLock};
-use std::time::{Duration, Instant as RealInstant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant as RealInstant};
 
 /// How often the supervisor ticks.
 pub const TICK_INTERVAL: Duration = Duration::from_millis(50);
@@ -84,8 +84,7 @@ impl LiveClock {
 
     /// Wall time now, `skew_ms` milliseconds off.
     pub fn wall(&self, skew_ms: i64) -> WallTime {
-        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        WallTime(i64::try_from(since.as_millis()).unwrap_or(i64::MAX).saturating_add(skew_ms))
+        WallTime(kafkarium_net::wall_ms().saturating_add(skew_ms))
     }
 
     /// The real moment at which cluster time will be `at`, if its speed does not change; `None` while time is paused.

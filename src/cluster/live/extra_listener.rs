@@ -5,8 +5,8 @@
 //!
 //! Not here: connections (`conn.rs`), and the changed responses (`advertised.rs`).
 
-use crate::live::acceptor;
-use crate::live::supervisor::StartError;
+use crate::live::ports;
+use crate::live::start_error::StartError;
 use crate::live::tls::TlsSession;
 use crate::options::{AdvertisedListener, ClusterOptions, ListenerOptions};
 use crate::security::authority::CertAuthority;
@@ -47,7 +47,7 @@ struct ListenerSecurity {
 #[derive(Debug, Default)]
 struct BrokerPort {
     /// A free port that it was given, kept while it is down.
-    reserved: Option<acceptor::ReservedPort>,
+    reserved: Option<ports::ReservedPort>,
     port: u16,
     cert_resolver: Option<Arc<CertResolver>>,
 }
@@ -143,13 +143,13 @@ impl ExtraListener {
         let listen = self.security.as_ref().and_then(|security| security.listen).unwrap_or(listen);
         let mut address = SocketAddr::new(listen, self.port_of(broker));
         if address.port() == 0
-            && let Some(reserved) = acceptor::reserve_port(address)
+            && let Some(reserved) = ports::reserve_port(address)
         {
             address = reserved.address;
             self.ports().entry(broker).or_default().reserved = Some(reserved);
         }
         let refused = |error| StartError::Listen { address, error };
-        let bound = acceptor::bind(address).map_err(refused)?;
+        let bound = ports::bind(address).map_err(refused)?;
         self.ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
         Ok(bound)
     }

@@ -8,8 +8,9 @@
 use crate::data_dir::DataDir;
 use crate::live::history::{ClusterEvent, ClusterEventKind, ExitReason, HostEvent};
 use crate::live::jwks;
+use crate::live::start_error::StartError;
 use crate::live::status::BrokerPhase;
-use crate::live::supervisor::{StartError, Supervisor};
+use crate::live::supervisor::Supervisor;
 use crate::options::ClusterOptions;
 use kafkarium_command::Command;
 use kafkarium_engine::observe::{EventKind, SnapshotScope};
@@ -69,7 +70,7 @@ impl LiveCluster {
     /// If a port is in use, a setting is wrong, or the folder cannot be used. Nothing runs then.
     pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, StartError> {
         let inner = Supervisor::start(options, data)?;
-        jwks::start_refresh(&inner.host, &inner.config)?;
+        jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
         if let Some(text) = inner.options.open_plaintext_warning() {
             inner.host.emit(HostEvent::Warning { text });
         }

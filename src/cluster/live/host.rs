@@ -40,7 +40,7 @@ pub struct BrokerHost {
     /// How many connections may be open.
     pub connection_limit: ConnectionLimit,
     /// The keys of the identity provider.
-    pub jwks: Jwks,
+    pub jwks: Arc<Jwks>,
     /// Records messages while they are in view.
     pub wire: WireRecorder,
     /// What was acknowledged to producers, while receipts are on.
@@ -56,6 +56,16 @@ struct Peers {
 }
 
 impl BrokerHost {
+    /// Emits warnings from another thread, without keeping the host alive.
+    pub fn warning_sink(self: &Arc<Self>) -> impl Fn(String) + Send + use<> {
+        let host = Arc::downgrade(self);
+        move |text| {
+            if let Some(host) = host.upgrade() {
+                host.emit(HostEvent::Warning { text });
+            }
+        }
+    }
+
     /// A host without brokers.
     pub fn new(rng: Prng, observer: Observer) -> BrokerHost {
         BrokerHost {
@@ -67,7 +77,7 @@ impl BrokerHost {
             peers: RwLock::default(),
             next_id: AtomicU64::new(1),
             connection_limit: ConnectionLimit::new(fd_limit::connection_limit()),
-            jwks: Jwks::default(),
+            jwks: Arc::default(),
             wire: WireRecorder::default(),
             ack_audit: AckAudit::default(),
         }

@@ -6,9 +6,7 @@
 //!
 //! Not here: the request (`security/jwks.rs`), and the checks of a token (`engine/access/jwt.rs`).
 
-use crate::live::history::HostEvent;
-use crate::live::host::BrokerHost;
-use crate::live::supervisor::StartError;
+use crate::live::start_error::StartError;
 use crate::security::jwks;
 use kafkarium_engine::access::failure::LoginError;
 use kafkarium_engine::access::jwt::JwtValidator;
@@ -60,11 +58,15 @@ pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, StartEr
     Ok(keys.map(Arc::new))
 }
 
-/// Starts the thread that refreshes the keys, if the cluster has any.
+/// Starts the thread that refreshes the keys, if the cluster has any. It passes failures to `warn`.
 ///
 /// # Errors
 /// If the operating system gives no thread.
-pub fn start_refresh(host: &Arc<BrokerHost>, config: &ClusterConfig) -> io::Result<()> {
+pub fn start_refresh(
+    keys: &Arc<Jwks>,
+    config: &ClusterConfig,
+    warn: impl Fn(String) + Send + 'static,
+) -> io::Result<()> {
     if config.clients.jwt_validator.is_none() {
         return Ok(());
     }
@@ -72,19 +74,18 @@ pub fn start_refresh(host: &Arc<BrokerHost>, config: &ClusterConfig) -> io::Resu
     let interval = Duration::from_millis(refresh_ms.unwrap_or(REFRESH_MS));
     let backoff = MIN_INTERVAL.min(interval);
     let (refresh, requests) = sync_channel(1);
-    host.jwks.refresh.get_or_init(|| refresh);
-    let (host, config) = (Arc::downgrade(host), config.clone());
+    keys.refresh.get_or_init(|| refresh);
+    let (keys, config) = (Arc::downgrade(keys), config.clone());
     let run = move || {
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
-            match (jwks::load_keys(&config), host.upgrade()) {
-                (Ok(keys), Some(host)) => {
-                    *host.jwks.latest.lock().unwrap_or_else(PoisonError::into_inner) = keys.map(Arc::new);
+            match (jwks::load_keys(&config), keys.upgrade()) {
+                (Ok(loaded), Some(keys)) => {
+                    *keys.latest.lock().unwrap_or_else(PoisonError::into_inner) = loaded.map(Arc::new);
                 }
-                (Err(reason), Some(host)) => {
+                (Err(reason), Some(_)) => {
                     // The URL may contain a password.
                     let reason = reason.replace(&config.properties[jwks::JWKS_URL_KEY], jwks::JWKS_URL_KEY);
-                    let text = format!("the keys of the identity provider are not refreshed: {reason}");
-                    host.emit(HostEvent::Warning { text });
+                    warn(format!("the keys of the identity provider are not refreshed: {reason}"));
                 }
                 (_, None) => return,
             }

@@ -5,6 +5,7 @@
 //!
 //! Not here: the resulting view (`observation`).
 
+use crate::live::client_processes::ClientProcesses;
 use crate::live::clock::LiveClock;
 use crate::live::history::{ClusterEvent, ClusterEventKind, EventHistory, ExitReason, FaultCategory, HostEvent};
 use crate::live::status::BrokerPhase;
@@ -13,6 +14,7 @@ use crate::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogInfo;
 use kafkarium_engine::observe::{Event, EventKind as Told, SnapshotScope};
+use kafkarium_observer::client_counters::ConnectionReport;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::observation::file::Recording;
 use kafkarium_observer::observation::recorder::Recorder;
@@ -21,6 +23,7 @@ use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, EventKind, V
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::EventId;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -297,5 +300,45 @@ impl Supervisor {
         }
         drop(observed);
         deleted.iter().for_each(|topic| self.workload.on_topic_deleted(topic));
+    }
+}
+
+impl Supervisor {
+    /// What clients did since the last call, once their processes were searched.
+    fn client_activity(&self, client_processes: &mut ClientProcesses) -> Vec<ConnectionReport> {
+        let slots = self.slots();
+        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
+        drop(slots);
+        let mut activity = Vec::new();
+        for (service, _) in &services {
+            activity.append(&mut service.take_accounts());
+        }
+        if activity.is_empty() && !client_processes.has_pending() {
+            return activity;
+        }
+        let mut ends = BTreeMap::new();
+        for (service, address) in &services {
+            ends.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
+        }
+        client_processes.resolve_pending(activity, &ends)
+    }
+
+    /// How many other programs are connected to brokers: processes of this machine, and other machines.
+    fn count_external_clients(&self, client_processes: &ClientProcesses) -> usize {
+        let slots = self.slots();
+        let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
+        drop(slots);
+        let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());
+        for (service, address) in &services {
+            for (id, connection) in service.connections().iter() {
+                let (client, broker) = connection.socket_addrs(*address);
+                match client_processes.process_of(*id) {
+                    Some(process) => _ = processes.insert(process.pid),
+                    None if client.ip() != broker.ip() => _ = machines.insert(client.ip()),
+                    None => {}
+                }
+            }
+        }
+        processes.iter().len() + machines.iter().len()
     }
 }

@@ -6,7 +6,7 @@
 //! Not here: the command language (`execute.rs`), faults of links, disks and clocks (`faults.rs`), views
 //! (`observer_feed.rs`).
 
-use crate::data_dir::{DataDir, DataDirError};
+use crate::data_dir::DataDir;
 use crate::live::acceptor::{self, BoundPorts};
 use crate::live::backend::ObserverThread;
 use crate::live::broker_thread::{BrokerExit, BrokerSetup, StoreLocation, run_broker};
@@ -20,12 +20,14 @@ use crate::live::host::BrokerHost;
 use crate::live::jwks;
 use crate::live::login;
 use crate::live::mailbox::{ControlMessage, ExitMode, Mailbox, MailboxItem};
-use crate::live::roster::{self, ClusterRoster, RosterEntry, RosterError};
-use crate::live::security::{ClusterSecurity, SECURED, add_plain_super_user};
+use crate::live::ports;
+use crate::live::roster::{self, ClusterRoster, RosterEntry};
 use crate::live::service::{Service, login_splitter};
+use crate::live::start_error::StartError;
 use crate::live::status::{BrokerPhase, BrokerStatus};
 use crate::options::{ClusterOptions, DataLocation, Durability};
 use crate::racks::Racks;
+use crate::security::state::{ClusterSecurity, SECURED, add_plain_super_user};
 use kafkarium_command::values::Setting;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
@@ -60,36 +62,6 @@ const IDLE_MAX_MS: i64 = 600_000;
 /// A broker's thread that does not answer a snapshot in this time is busy with something long.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// Why a cluster cannot be started, or a broker added.
-#[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "the fields are named for what they hold")]
-pub enum StartError {
-    /// A port is taken.
-    #[error("port {} of broker {broker} is in use; the next {} free ports begin at {free}", address.port(), port_count)]
-    PortInUse { broker: BrokerId, address: SocketAddr, port_count: usize, free: u16 },
-    /// A port cannot be bound for another reason.
-    #[error("cannot listen on {address}: {error}")]
-    Listen { address: SocketAddr, error: io::Error },
-    /// A setting is not allowed.
-    #[error("--set {name}: {reason}")]
-    Setting { name: String, reason: String },
-    /// Settings contradict each other.
-    #[error("--set: {0}")]
-    Settings(String),
-    /// The roster of the data folder cannot be used.
-    #[error(transparent)]
-    Roster(#[from] RosterError),
-    /// The data folder cannot be marked.
-    #[error(transparent)]
-    Folder(#[from] DataDirError),
-    /// Keys or passwords cannot be read or written.
-    #[error("security: {0}")]
-    Security(io::Error),
-    /// The operating system gives no thread.
-    #[error("cannot start: {0}")]
-    Thread(#[from] io::Error),
-}
-
 /// A broker, running or not.
 pub(super) struct BrokerSlot {
     pub(super) member: RosterEntry,
@@ -113,7 +85,7 @@ pub struct Supervisor {
     pub(super) host: Arc<BrokerHost>,
     pub(super) options: ClusterOptions,
     /// Free ports that its brokers were given.
-    reserved_ports: Mutex<Vec<acceptor::ReservedPort>>,
+    reserved_ports: Mutex<Vec<ports::ReservedPort>>,
     /// The listeners beside the plain one.
     pub(super) extra_listeners: Vec<Arc<ExtraListener>>,
     /// The CA, and the users that may log in; `None`: nothing of the cluster is secured.
@@ -481,7 +453,7 @@ impl Supervisor {
             service.await_closed();
         }
         let address = slot.address;
-        let first = acceptor::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
+        let first = ports::bind(address).map_err(|error| bind_error(id, address, port_count, error))?;
         let others = bind_extra_listeners(&self.extra_listeners, self.options.listen, id)?;
         self.spawn_broker(slot, BoundPorts { first, others })?;
         Ok(true)
@@ -527,11 +499,11 @@ impl Supervisor {
         }
         let next_port = if self.options.first_port == 0 { 0 } else { last_port.saturating_add(1) };
         let mut address = SocketAddr::new(self.options.listen, next_port);
-        if let Some(port) = (next_port == 0).then(|| acceptor::reserve_port(address)).flatten() {
+        if let Some(port) = (next_port == 0).then(|| ports::reserve_port(address)).flatten() {
             address = port.address;
             self.reserved_ports.lock().unwrap_or_else(PoisonError::into_inner).push(port);
         }
-        let first = acceptor::bind(address).or_else(|_| acceptor::bind(SocketAddr::new(self.options.listen, 0)))?;
+        let first = ports::bind(address).or_else(|_| ports::bind(SocketAddr::new(self.options.listen, 0)))?;
         let directory = self.random_directory_id();
         let ports = BoundPorts { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
         let rack = Racks::least_used(self.roster().members().iter().map(|member| member.rack.as_ref()));
@@ -690,21 +662,21 @@ fn bind_all(
     options: &ClusterOptions,
     roster: &ClusterRoster,
     extra_listeners: &[Arc<ExtraListener>],
-) -> Result<(Vec<BoundPorts>, Vec<acceptor::ReservedPort>), StartError> {
+) -> Result<(Vec<BoundPorts>, Vec<ports::ReservedPort>), StartError> {
     let port_count = roster.members().len();
     let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
     for member in roster.members() {
         let mut address = SocketAddr::new(options.listen, member.port);
         if options.first_port == 0
-            && let Some(port) = acceptor::reserve_port(address)
+            && let Some(port) = ports::reserve_port(address)
         {
             address = port.address;
             reserved_ports.push(port);
         }
-        let bound = match acceptor::bind(address) {
+        let bound = match ports::bind(address) {
             // It is the broker's previous port, and no option asks for it.
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && options.first_port == 0 => {
-                acceptor::bind(SocketAddr::new(options.listen, 0))
+                ports::bind(SocketAddr::new(options.listen, 0))
             }
             bound => bound,
         };
@@ -788,7 +760,7 @@ fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: i
     let count = u16::try_from(port_count).unwrap_or(1);
     let is_free = |first: &u16| {
         let range = *first..first.saturating_add(count);
-        range.into_iter().all(|port| acceptor::bind(SocketAddr::new(address.ip(), port)).is_ok())
+        range.into_iter().all(|port| ports::bind(SocketAddr::new(address.ip(), port)).is_ok())
     };
     // In steps of ten: easy to remember and to type.
     let free = (address.port() / 10 + 1..6_500).map(|tens| tens * 10 + 2).find(is_free).unwrap_or(0);

@@ -12,6 +12,7 @@ pub mod client_files;
 pub mod files;
 pub mod jwks;
 pub mod keystore;
+pub(crate) mod state;
 pub mod subject;
 pub mod users;
 mod verifier;

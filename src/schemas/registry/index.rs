@@ -3,7 +3,7 @@
 //! Invariant: a query for one subject or schema does not depend on the number of others.
 
 use super::super::{SchemaFingerprint, SchemaSource};
-use super::state::SchemaVersion;
+use super::records::SchemaVersion;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;

@@ -6,19 +6,19 @@
 //!
 //! Not here: authentication (`http`).
 
+mod error;
 mod index;
 mod records;
 mod request;
 mod state;
 mod store;
 
-pub use records::{RegistryKey, RegistryRecord};
+pub use error::RegistryError;
+pub use records::{RegistryKey, RegistryRecord, SchemaVersion};
 pub use request::{DeletedFilter, RegisterRequest};
-pub use state::{
-    LENIENT, RegistryError, RegistryMode, RegistryState, RegistryUpdate, SchemaVersion, SubjectConfig, policy_name,
-};
+pub use state::{LENIENT, RegistryMode, RegistryState, RegistryUpdate, SubjectConfig, policy_name};
 
-use state::registry_error;
+use error::registry_error;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,7 +1,8 @@
 //! The records of `_schemas`, in the format of Confluent's registry: either registry can use the topic of the other.
 
 use super::super::{Json, SchemaKind, SchemaReference, SchemaSource};
-use super::state::{SchemaVersion, registry_error};
+use super::error::registry_error;
+use std::sync::Arc;
 
 /// The key of a record in `_schemas`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -121,6 +122,16 @@ impl SchemaSource {
         fields.push(json_field("schema", self.schema.as_str()));
         fields
     }
+}
+
+/// A version of a subject.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SchemaVersion {
+    /// The schema's id.
+    pub id: i32,
+    pub source: Arc<SchemaSource>,
+    /// Whether it is marked as deleted: it is found by its id, and otherwise only on request.
+    pub is_deleted: bool,
 }
 
 impl SchemaVersion {

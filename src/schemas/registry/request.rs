@@ -1,7 +1,7 @@
 //! The requests of a registry.
 
 use super::super::{Json, SchemaSource};
-use super::state::{RegistryError, registry_error};
+use super::error::{RegistryError, registry_error};
 
 /// Which versions a request includes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

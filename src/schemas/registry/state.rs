@@ -4,33 +4,12 @@
 //! every reader of the topic has the same state. A schema keeps its id as long as a subject uses it.
 
 use super::super::{CompatibilityLevel, Json, ResolvedReferences, Schema, SchemaKind, SchemaReference, SchemaSource};
+use super::error::{RegistryError, registry_error};
 use super::index::SchemaIndex;
-use super::records::{RegistryKey, RegistryRecord, json_field};
+use super::records::{RegistryKey, RegistryRecord, SchemaVersion, json_field};
 use super::request::{DeletedFilter, RegisterRequest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// Why a request was refused.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RegistryError {
-    /// The error code of Confluent's registry. Its first three digits are the HTTP status.
-    pub code: u32,
-    pub message: String,
-}
-
-pub(super) fn registry_error(code: u32, message: impl Into<String>) -> RegistryError {
-    RegistryError { code, message: message.into() }
-}
-
-/// A version of a subject.
-#[derive(Debug, Clone, PartialEq)]
-pub struct SchemaVersion {
-    /// The schema's id.
-    pub id: i32,
-    pub source: Arc<SchemaSource>,
-    /// Whether it is marked as deleted: it is found by its id, and otherwise only on request.
-    pub is_deleted: bool,
-}
 
 /// The allowed operations on subjects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

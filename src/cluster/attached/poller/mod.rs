@@ -9,7 +9,6 @@ mod build;
 mod poll_kind;
 
 use super::budget::RequestBudget;
-use super::feed::INITIAL_POLL_BROKERS_MAX;
 use super::remote_state::{GroupKind, RemoteState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
@@ -24,6 +23,8 @@ use poll_kind::PollKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// This many brokers answer within the first second, even with the smallest budget.
+pub(super) const INITIAL_POLL_BROKERS_MAX: usize = 30;
 /// After this long without an answer a broker counts as silent, in milliseconds: several times as long as answers take, within these bounds.
 const TIMEOUT_MS: (u64, u64) = (1_500, 15_000);
 /// ... this many times as long.

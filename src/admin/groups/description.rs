@@ -1,0 +1,80 @@
+//! A group and its members as `group describe` shows them, for every kind of group.
+
+use super::super::pluralize;
+use kafkarium_engine::group::snapshot::STREAMS_GROUP_TYPE;
+use kafkarium_protocol::ids::BrokerId;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// This much of an id distinguishes members with the same name.
+const ID_CHARS: usize = 4;
+
+/// A group, with any protocol.
+pub(super) struct GroupDescription {
+    pub(super) state: String,
+    pub(super) protocol_type: String,
+    /// The protocol that the members chose, or the coordinator's assignor.
+    pub(super) protocol: String,
+    /// The epochs of a group with the newer protocol: its own and its assignment's.
+    pub(super) epochs: Option<(i32, i32)>,
+    pub(super) members: Vec<MemberDescription>,
+}
+
+pub(super) struct MemberDescription {
+    pub(super) id: String,
+    pub(super) instance: Option<String>,
+    pub(super) client: String,
+    pub(super) host: String,
+    pub(super) epoch: Option<i32>,
+    pub(super) assigned: Vec<(String, i32)>,
+    /// Its tasks, in a group of Kafka Streams.
+    pub(super) tasks: Vec<String>,
+}
+
+impl MemberDescription {
+    pub(super) fn name(&self) -> &str {
+        self.instance.as_deref().unwrap_or(&self.client)
+    }
+}
+
+/// The name of each member, by its id: its instance or client id, with the end of its member id if another has the same name.
+pub(super) fn member_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
+    let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
+    let name = |member: &MemberDescription| match alike(member.name()) {
+        1 => member.name().to_owned(),
+        _ => {
+            let from = member.id.char_indices().rev().nth(ID_CHARS - 1).map_or(0, |(at, _)| at);
+            format!("{} …{}", member.name(), &member.id[from..])
+        }
+    };
+    members.iter().map(|member| (member.id.as_str(), name(member))).collect()
+}
+
+pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: BrokerId) -> String {
+    let epochs = match group.epochs {
+        Some((epoch, assigned)) if epoch != assigned => format!("epoch {epoch}, assigned {assigned} · "),
+        Some((epoch, _)) => format!("epoch {epoch} · "),
+        None => String::new(),
+    };
+    format!(
+        "{name}: {} · {} · {epochs}coordinator {coordinator} · {}",
+        group.state,
+        if group.protocol.is_empty() { "no protocol" } else { group.protocol.as_str() },
+        pluralize(group.members.len(), "member"),
+    )
+}
+
+pub(super) fn group_json(name: &str, group: &GroupDescription, coordinator: BrokerId, partitions: Vec<Value>) -> Value {
+    let members = group.members.iter().map(|member| {
+        json!({
+            "member": member.id, "instance": member.instance, "client": member.client, "host": member.host,
+            "epoch": member.epoch, "tasks": (group.protocol_type == STREAMS_GROUP_TYPE).then_some(&member.tasks),
+        })
+    });
+    json!({
+        "group": name, "state": group.state, "protocol_type": group.protocol_type, "protocol": group.protocol,
+        "epoch": group.epochs.map(|(epoch, _)| epoch),
+        "assignment_epoch": group.epochs.map(|(_, assigned)| assigned),
+        "coordinator": coordinator, "members": members.collect::<Vec<_>>(), "partitions": partitions,
+    })
+}

@@ -1,0 +1,13 @@
+//! The registry's errors, with Confluent's codes.
+
+/// Why a request was refused.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RegistryError {
+    /// The error code of Confluent's registry. Its first three digits are the HTTP status.
+    pub code: u32,
+    pub message: String,
+}
+
+pub(super) fn registry_error(code: u32, message: impl Into<String>) -> RegistryError {
+    RegistryError { code, message: message.into() }
+}
