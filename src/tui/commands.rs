@@ -3,7 +3,6 @@
 //!
 //! Not here: commands that change the cluster, which belong to the command language.
 
-use super::saving;
 use super::theme::ThemeName;
 use kafkarium_command::{
     ClientKind, Command, CommandDoc, Completion, CompletionValue, ConsoleCommand, OnOff, SortOrder, parse_line,
@@ -131,7 +130,7 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<LocalCommand, String> 
         [name] => Some(name.strip_suffix(".md").unwrap_or(name).to_owned()),
         _ => return Err("a demo's name is one word: save lost-leader".to_owned()),
     };
-    if let Some(name) = name.as_ref().filter(|name| !saving::is_valid_name(name)) {
+    if let Some(name) = name.as_ref().filter(|name| !is_valid_name(name)) {
         return Err(format!("“{name}” is no name of a demo: letters, digits, dot, dash and underscore"));
     }
     Ok(LocalCommand::Save { name, overwrite })
@@ -168,6 +167,12 @@ pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
     language.iter().cloned().chain([help]).collect()
 }
 
+/// Whether a lesson may have this name: a file name without a path.
+pub fn is_valid_name(name: &str) -> bool {
+    let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
+    !name.is_empty() && !name.starts_with(['.', '-']) && name.len() <= 100 && name.chars().all(is_allowed)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -200,5 +205,13 @@ mod tests {
         assert_eq!(file("filter"), Some(LocalCommand::Filter(String::new())));
         assert_eq!(file("filter -x !y"), Some(LocalCommand::Filter("-x !y".to_owned())));
         assert_eq!(file("record off"), Some(LocalCommand::Record(None)));
+    }
+
+    #[test]
+    fn a_name_cannot_contain_a_path() {
+        assert!(is_valid_name("lost-leader.v2"));
+        for name in ["", "../x", "a/b", ".hidden", "-rf", "two words"] {
+            assert!(!is_valid_name(name), "{name}");
+        }
     }
 }

@@ -13,7 +13,7 @@ use super::model::Model;
 use super::msg::Cmd;
 use super::screens::{Screen, ScreenSpec};
 use super::update::{self, changes, time};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_observer::view::HostInfo;
 
 /// What a key does.

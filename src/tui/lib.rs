@@ -1,20 +1,22 @@
 //! The console: one model, one update function, one view.
 //!
 //! [`update::update`] takes a message, changes the `model` and returns commands as data. [`draw::draw`] draws model and view into a buffer.
-//! [`run::run`] is the loop around them. A screen is a folder of `screens`, with its [`screens::Parts`]; dialogs are a closed enum.
+//! [`driver::ConsoleDriver`] is the loop around them. A screen is a folder of `screens`, with its `ScreenSpec`; dialogs are a closed enum.
 //!
 //! Invariants: only [`kafkarium_observer::view::ConsoleBackend`] gives access to the cluster. `draw` and `update` are pure. Colours are only in
-//! `theme`, symbols in `glyphs`, keys in `keymap` and in each screen's `keys`.
+//! `theme`, symbols in `glyphs`, keys in `keymap` and in each screen's `keys`. Only `terminal` uses a terminal, threads, files, the
+//! environment or the wall clock, so all other modules compile for a browser.
 #![forbid(unsafe_code)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
-pub mod asciicast;
 pub mod commands;
 pub mod draw;
+pub mod driver;
 pub mod glyphs;
 pub mod header;
 pub mod headline;
+pub mod input;
 pub mod keymap;
 pub mod layout;
 pub mod list;
@@ -24,12 +26,10 @@ pub mod numbers;
 pub mod overlays;
 pub mod pen;
 pub mod plain;
-pub mod recording;
-pub mod run;
-pub mod saving;
 pub mod screens;
 pub mod screenshot;
 pub mod search;
+#[cfg(not(target_family = "wasm"))]
 pub mod terminal;
 pub mod theme;
 pub mod update;

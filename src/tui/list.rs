@@ -4,7 +4,7 @@
 //! visible. A window knows only the names of its own rows; beyond it, the next view has them.
 
 use super::overlays::{edit_input, insert_text};
-use crossterm::event::{KeyCode, KeyEvent};
+use crate::input::{KeyCode, KeyEvent};
 use tui_input::Input;
 
 /// How a key moves the selection.

@@ -1,7 +1,7 @@
 //! The messages into the pure console, and the commands out of it.
 
+use crate::input::{KeyEvent, MouseEvent};
 use crate::screens::Screen;
-use crossterm::event::{KeyEvent, MouseEvent};
 use kafkarium_command::{CommandDoc, Completion, ProduceDraft, Reply};
 use kafkarium_observer::view::{
     ClusterView, CommandReply, LessonAction, NewPassword, PredictedEffect, ReadRequest, RequestPreview, SqlState,

@@ -117,6 +117,18 @@ fn the_core_is_pure() {
     assert_none("impurities in the core", &found);
 }
 
+/// The rest of the console compiles for a browser, where files, threads and clocks fail only when they are used.
+#[test]
+fn only_the_terminal_module_of_the_console_is_impure() {
+    let impure = ["crossterm::", "tokio::", "fs::", "env::", "thread::", "process::", "Instant", "SystemTime"];
+    let mut found = Vec::new();
+    for (path, text) in rust_files("src/tui").iter().filter(|(path, _)| !path.starts_with("src/tui/terminal")) {
+        let used = impure.iter().filter(|name| text.contains(*name));
+        found.extend(used.map(|name| format!("{}: names `{name}`", path.display())));
+    }
+    assert_none("impurities in the console", &found);
+}
+
 /// Otherwise the tests of crash points would miss the change.
 #[test]
 fn one_module_changes_the_files_of_a_data_folder() {
@@ -137,7 +149,7 @@ fn one_module_changes_the_files_of_a_data_folder() {
 #[test]
 fn all_output_is_escaped_for_terminals() {
     // The console draws its own sequences. A test's runner captures only what the kit prints with the macros.
-    let may = ["src/text/escape.rs", "src/tui/terminal.rs", "src/tui/recording.rs", "src/kit/lib.rs"];
+    let may = ["src/text/escape.rs", "src/tui/terminal/mod.rs", "src/tui/terminal/recording.rs", "src/kit/lib.rs"];
     let is_exempt =
         |path: &Path| may.iter().any(|file| path.ends_with(file)) || path.to_string_lossy().contains("tests");
     let allowed = ["escape::stdout()", "escape::stderr()", "().is_terminal()", "use_stderr()"];

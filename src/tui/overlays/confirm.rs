@@ -2,10 +2,10 @@
 
 use super::{draw_dialog, edit_input, insert_text};
 use crate::glyphs;
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, DialogOutcome};
 use crate::pen::{Pen, split_to_width, styled, width, wrap};
 use crate::theme::ColorRole;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_observer::view::RequestPreview;
 use ratatui::layout::Rect;
 use tui_input::Input;

@@ -2,12 +2,12 @@
 
 use super::{DialogContext, draw_dialog, scroll_for_key};
 use crate::headline;
+use crate::input::{KeyCode, KeyEvent};
 use crate::msg::{Cmd, DialogOutcome};
 use crate::numbers::format_span;
 use crate::pen::{Pen, StyledText, styled, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::mark;
-use crossterm::event::{KeyCode, KeyEvent};
 use kafkarium_observer::view::{ClusterView, ExplainSubject};
 use ratatui::layout::Rect;
 

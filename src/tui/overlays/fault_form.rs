@@ -15,11 +15,11 @@
 
 use super::fields::{FieldValidation, FieldValue, FormField};
 use super::{access_form, draw_dialog, edit_input, insert_text, palette};
+use crate::commands::is_valid_name;
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::pen::{Pen, wrap};
-use crate::saving;
 use crate::theme::ColorRole;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_command::link_faults::LinkFaults;
 use kafkarium_command::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
 use kafkarium_command::{AclCommand, Command, parse_line};
@@ -227,7 +227,7 @@ impl FaultForm {
                 Ok(skew) if skew.millis < 0 => FieldValidation::Info("behind".to_owned()),
                 Ok(_) => FieldValidation::Info("ahead".to_owned()),
             },
-            "name" if !saving::is_valid_name(value) => {
+            "name" if !is_valid_name(value) => {
                 FieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
             "name" => FieldValidation::Info(format!("{value}.md")),

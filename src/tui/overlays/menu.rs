@@ -5,12 +5,12 @@
 
 use super::{draw_dialog, move_selection};
 use crate::glyphs;
+use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
 use crate::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::overlays::palette::severity_style;
 use crate::pen::{Pen, styled, wrap};
 use crate::theme::{Background, ColorRole};
-use crossterm::event::{KeyCode, KeyEvent};
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;

@@ -21,10 +21,10 @@ use super::model::Model;
 use super::msg::DialogOutcome;
 use super::pen::{Pen, StyledText, styled};
 use super::theme::{Background, ColorRole, Theme};
-use crossterm::event::KeyEvent;
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_observer::view::{ClusterView, ExplainSubject};
 use ratatui::layout::Rect;
-use tui_input::Input;
+use tui_input::{Input, InputRequest};
 
 /// The screen around a dialog when it gets a key: the scroll range of a text depends on it.
 #[derive(Debug, Clone, Copy)]
@@ -194,11 +194,36 @@ pub fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, 
 /// The most characters in a text field: each key costs time in proportion.
 pub const INPUT_CHARS_MAX: usize = 8_192;
 
+/// The edit of a key in a text field. These are the keys of tui-input's back end for crossterm, which needs a terminal.
+fn edit_request(key: &KeyEvent) -> Option<InputRequest> {
+    use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
+    use KeyModifiers as Held;
+    Some(match (key.code, key.modifiers) {
+        (Backspace, Held::NONE) | (Char('h'), Held::CONTROL) => InputRequest::DeletePrevChar,
+        (Delete, Held::NONE) => InputRequest::DeleteNextChar,
+        (Left, Held::NONE) | (Char('b'), Held::CONTROL) => InputRequest::GoToPrevChar,
+        (Left, Held::CONTROL) | (Char('b'), Held::META) => InputRequest::GoToPrevWord,
+        (Right, Held::NONE) | (Char('f'), Held::CONTROL) => InputRequest::GoToNextChar,
+        (Right, Held::CONTROL) | (Char('f'), Held::META) => InputRequest::GoToNextWord,
+        (Home, Held::NONE) | (Char('a'), Held::CONTROL) => InputRequest::GoToStart,
+        (End, Held::NONE) | (Char('e'), Held::CONTROL) => InputRequest::GoToEnd,
+        (Char('w'), Held::CONTROL) | (Char('d'), Held::META) => InputRequest::DeletePrevWord,
+        (Backspace, Held::META | Held::ALT) => InputRequest::DeletePrevWord,
+        (Delete, Held::CONTROL) => InputRequest::DeleteNextWord,
+        (Char('u'), Held::CONTROL) => InputRequest::DeleteLine,
+        (Char('k'), Held::CONTROL) => InputRequest::DeleteTillEnd,
+        (Char('y'), Held::CONTROL) => InputRequest::Yank,
+        (Char(character), Held::NONE | Held::SHIFT) => InputRequest::InsertChar(character),
+        // AltGr arrives as Control and Alt.
+        (Char(character), held) if held == Held::CONTROL | Held::ALT => InputRequest::InsertChar(character),
+        _ => return None,
+    })
+}
+
 /// Passes a key to a text field. Returns whether the text changed.
 pub fn edit_input(input: &mut Input, key: &KeyEvent) -> bool {
-    use tui_input::backend::crossterm::EventHandler;
     let before = input.clone();
-    let is_changed = input.handle_event(&crossterm::event::Event::Key(*key)).is_some_and(|change| change.value);
+    let is_changed = edit_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
     let length = |input: &Input| input.value().chars().count();
     if is_changed && length(input) > INPUT_CHARS_MAX.max(length(&before)) {
         *input = before;

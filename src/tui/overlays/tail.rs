@@ -5,12 +5,12 @@
 
 use super::{DialogOutcome, draw_dialog, move_selection};
 use crate::glyphs;
+use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
 use crate::msg::Cmd;
 use crate::numbers::{format_clock, format_count, format_offset, plural};
 use crate::pen::{Pen, styled, wrap};
 use crate::theme::{Background, ColorRole};
-use crossterm::event::{KeyCode, KeyEvent};
 use kafkarium_command::DisplayRecord;
 use kafkarium_observer::view::{ClusterView, TailBatch};
 use ratatui::layout::Rect;
@@ -209,7 +209,7 @@ fn one_line(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crossterm::event::KeyModifiers;
+    use crate::input::KeyModifiers;
 
     fn batch(offsets: std::ops::Range<i64>) -> TailBatch {
         let record = |offset| DisplayRecord { offset, value: Some(format!("v{offset}")), ..DisplayRecord::default() };

@@ -1,16 +1,15 @@
 //! Plain mode: the console as lines, for screen readers, logs and pipes.
 //!
 //! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`ChangeReporter::summary`]), then a line for each change
-//! ([`ChangeReporter::changes`]). [`session`] is the loop around it.
+//! ([`ChangeReporter::changes`]). `terminal::session` is the loop around it.
 //!
 //! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most [`BURST`] lines
 //! at once, then [`LINES_A_SECOND`]; omitted lines are counted.
 //!
-//! Not here: input and output (`session`), and replies to queries (`sentences`).
+//! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
 pub mod lesson;
 pub mod sentences;
-pub mod session;
 
 use super::headline::{self, HeadlineLevel};
 use super::numbers::{format_count, format_event_time, format_time, plural};

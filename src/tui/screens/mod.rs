@@ -28,7 +28,7 @@ use super::list::ListMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::pen::Pen;
-use crossterm::event::KeyEvent;
+use crate::input::KeyEvent;
 use kafkarium_observer::view::{ClusterView, ViewRequest};
 use tui_input::Input;
 

@@ -24,7 +24,7 @@ use super::overlays::{
 };
 use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
 use super::widgets::attached;
-use crossterm::event::{KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_command::{ClientKind, Reply, redact_line};
 use kafkarium_observer::view::ExplainSubject;
 use std::path::PathBuf;
@@ -37,7 +37,6 @@ const KEY_ECHO_MS: u64 = 3_000;
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     let cmds = match msg {
         Msg::Tick(now_ms) => on_tick(model, now_ms),
-        Msg::Key(key) if key.kind == KeyEventKind::Release => Vec::new(),
         Msg::Key(key) => on_key(model, &key),
         Msg::Mouse(mouse) => mouse::on_mouse(model, mouse),
         Msg::Paste(text) => on_paste(model, &text),

@@ -4,12 +4,12 @@
 
 use super::press_key;
 use crate::header;
+use crate::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use crate::model::{ClusterPane, Model};
 use crate::msg::Cmd;
 use crate::overlays::DialogContext;
 use crate::screens::{Click, Wheel};
 use crate::widgets::timeline::TimeAxis;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use ratatui::layout::Position;
 use std::sync::Arc;
 

@@ -2,9 +2,9 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid};
-use crossterm::event::KeyCode;
 use kafkarium_command::Reply;
 use kafkarium_observer::view::AttachedStatus;
+use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use serde_json::{Value, json};
 

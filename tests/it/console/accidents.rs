@@ -2,16 +2,16 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, run_in_palette};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{command_docs, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, GroupsRequest, TopicsRequest, ViewRequest};
 use kafkarium_tui::commands;
+use kafkarium_tui::driver::{BackendResult, execute_on_backend};
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::Overlay;
-use kafkarium_tui::run::{BackendResult, execute_on_backend};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use ratatui::layout::Rect;

@@ -4,8 +4,8 @@
 use super::fake::Scenario;
 use super::fake::fake_attached::missing_sizes;
 use super::{FakeConsole, style_grid, theme};
-use crossterm::event::KeyCode;
 use kafkarium_observer::view::AttachedStatus;
+use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::screenshot;
 use kafkarium_tui::theme::ThemeName;
 

@@ -2,12 +2,12 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::ConsoleBackend;
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, ColorRole, Theme, ThemeName};

@@ -2,8 +2,8 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_observer::view::{BrokerId, ExplainSubject};
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::screens::groups::GroupsPane;

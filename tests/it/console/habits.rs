@@ -2,9 +2,9 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, theme};
-use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_observer::view::{ActiveFault, ClusterView, FaultKind, HostInfo, SimulationInfo};
 use kafkarium_tui::headline;
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::{INPUT_CHARS_MAX, Overlay};

@@ -2,7 +2,6 @@
 
 use super::{style_grid, terminal::PtyTerminal};
 use crate::support::on_all_cores;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_cluster::player::{LessonBackend, interactive_sim};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
@@ -10,9 +9,10 @@ use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{ScenePart, ShownPart};
 use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::driver::{BackendResult, execute_on_backend};
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::run::{BackendResult, execute_on_backend};
 use kafkarium_tui::screens::learn::text::LessonText;
 use kafkarium_tui::screens::learn::votes::Votes;
 use kafkarium_tui::theme::{Theme, ThemeName};

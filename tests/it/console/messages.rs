@@ -2,9 +2,9 @@
 
 use super::theme;
 use super::topics::SimulatedConsole;
-use crossterm::event::KeyCode;
 use kafkarium_command::ProduceDraft;
 use kafkarium_observer::view::TailStart;
+use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 

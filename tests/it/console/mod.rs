@@ -24,15 +24,15 @@ mod terminal;
 mod topics;
 mod wire;
 
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use fake::{FakeCluster, Scenario};
 use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, PartitionName};
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::driver::{BackendResult, execute_on_backend};
 use kafkarium_tui::headline::HeadlineLevel;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::overlays::{Overlay, toast::Toast};
-use kafkarium_tui::run::{BackendResult, execute_on_backend};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};

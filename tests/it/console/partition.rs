@@ -4,8 +4,8 @@
 use super::fake::Scenario;
 use super::simulated::SimConsoles;
 use super::{FakeConsole, style_grid, theme};
-use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_observer::view::{PartitionName, TruncationStage};
+use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::screenshot;

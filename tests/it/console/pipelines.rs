@@ -2,9 +2,9 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use crossterm::event::KeyCode;
 use kafkarium_command::Reply;
 use kafkarium_observer::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
+use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::{Theme, ThemeName};

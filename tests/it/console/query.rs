@@ -1,8 +1,8 @@
 //! A question in SQL on a scripted cluster: what keys ask, and how answers look.
 
 use super::{FakeConsole, screenshot, style_grid, theme};
-use crossterm::event::KeyCode;
 use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
+use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::Msg;
 use kafkarium_tui::theme::ThemeName;
 use std::sync::Arc;

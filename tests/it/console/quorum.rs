@@ -1,7 +1,6 @@
 //! The Quorum screen on a simulated cluster: healthy, an isolated controller, a split vote, a lost quorum, and no broker.
 
 use super::{style_grid, theme};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
@@ -9,6 +8,7 @@ use kafkarium_observer::view::{
     BrokerId, ClusterView, ConsoleBackend, ExplainSubject, QuorumReach, QuorumState, ViewRequest, VoteState,
 };
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};

@@ -4,7 +4,7 @@ use kafkarium_cluster::player::with_outputs;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
-use kafkarium_tui::saving::save_lesson;
+use kafkarium_tui::terminal::saving::save_lesson;
 
 #[test]
 fn a_saved_lesson_is_overwritten_only_with_force() {

@@ -3,12 +3,12 @@
 
 use super::terminal::PtyTerminal;
 use super::topics::SimulatedConsole;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRole, TruncationStage};
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, CommandForecast, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};

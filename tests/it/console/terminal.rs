@@ -5,7 +5,7 @@
 //! sleeps.
 
 use super::fake::{FakeCluster, Scenario};
-use kafkarium_tui::run::{ConsoleOptions, run};
+use kafkarium_tui::terminal::run::{ConsoleOptions, run};
 use pty_process::Size;
 use pty_process::blocking::{self, Pty};
 use std::io::{Read, Write};

@@ -3,17 +3,17 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{CommandOutcome, ProduceDraft, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::driver::{BackendResult, execute_on_backend};
 use kafkarium_tui::headline::HeadlineLevel;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::numbers::format_count;
-use kafkarium_tui::run::{BackendResult, execute_on_backend};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};

@@ -1,12 +1,12 @@
 //! The Wire screen on a simulated cluster: messages of a load, a dropped message, a held link, a killed broker, and rewinding.
 
 use super::{style_grid, theme};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{ClockMode, ConsoleBackend, ViewRequest, WireMessage, WireRequest, WireState, WireView};
 use kafkarium_tui::draw::draw;
+use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};
 use kafkarium_tui::theme::{ColorDepth, Theme, ThemeName};

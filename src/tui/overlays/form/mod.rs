@@ -17,8 +17,8 @@ mod view;
 
 use super::fields::{FieldValue, FormField};
 use super::{DialogOutcome, edit_input, insert_text, normalize_newlines, one_line};
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::Cmd;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_command::DisplayRecord;
 use kafkarium_command::values::duration_argument;
 use kafkarium_command::{Acks, ProduceDraft};

@@ -9,6 +9,7 @@ mod terms;
 
 use super::{DialogContext, draw_dialog, draw_input, edit_input, scroll_for_key};
 use crate::glyphs;
+use crate::input::{KeyCode, KeyEvent};
 use crate::keymap::{KEYMAP, KeyBinding, KeyGroup, find_binding};
 use crate::model::Model;
 use crate::msg::DialogOutcome;
@@ -16,7 +17,6 @@ use crate::pen::{Pen, StyledText, styled, width, wrap};
 use crate::screens::{Screen, ScreenSpec};
 use crate::search::{lesson_matches, matches_search};
 use crate::theme::{ColorRole, Theme};
-use crossterm::event::{KeyCode, KeyEvent};
 use kafkarium_command::CommandDoc;
 use kafkarium_lessons::{GlossaryTerm, lessons};
 use kafkarium_observer::view::ClusterView;

@@ -18,13 +18,13 @@ mod synonyms;
 
 use self::matching::{MatchRank, MatchTarget, PaletteMatch};
 use super::{draw_dialog, draw_input, edit_input, insert_text, masking, move_selection};
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::model::Model;
 use crate::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
 use crate::theme::{Background, ColorRole};
 use crate::{commands, glyphs, numbers};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_command::{CommandDoc, Completion, ParseError, parse_line};
 use kafkarium_observer::view::{ClusterView, Severity};
 use ratatui::layout::Rect;

@@ -5,6 +5,7 @@
 
 use super::view::{row_at, visible_row_count};
 use super::{AccessPane, AccessScreen};
+use crate::input::KeyEvent;
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
@@ -13,7 +14,6 @@ use crate::overlays::Overlay;
 use crate::overlays::fault_form::{FaultForm, FormSubject};
 use crate::screens::{Click, Screen};
 use crate::update::dismiss;
-use crossterm::event::KeyEvent;
 use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.

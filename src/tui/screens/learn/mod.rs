@@ -5,14 +5,13 @@ mod help;
 mod keys;
 mod list;
 pub(crate) mod presenter;
-pub mod scores;
 mod state;
 pub mod text;
 mod update;
 mod view;
 pub mod votes;
 
-pub use state::LearnScreen;
+pub use state::{LearnScreen, LessonScores};
 pub use view::{screen_for_focus, stage_frame};
 
 pub(crate) use update::open;

@@ -1,12 +1,16 @@
 //! The state of the Learn screen.
 
-use super::scores::LessonScores;
 use super::votes::Votes;
 use crate::list::ListState;
 use crate::search::lesson_matches;
 use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownPart};
 use kafkarium_observer::view::LessonView;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// For each lesson the number of right predictions, and of all.
+pub type LessonScores = BTreeMap<Arc<str>, (u32, u32)>;
 
 /// The state of the Learn screen: the list of lessons, the scores, and the position in the open lesson.
 #[derive(Debug, Clone, Default)]

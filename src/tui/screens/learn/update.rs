@@ -5,6 +5,7 @@
 
 use super::text::LessonText;
 use super::{LearnScreen, list, view as look};
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::keymap::KeyAction;
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
@@ -13,7 +14,6 @@ use crate::msg::Cmd;
 use crate::overlays::{Overlay, confirm::ConfirmDialog};
 use crate::screens::{Click, Screen, partition};
 use crate::update::{dismiss, open_help};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};

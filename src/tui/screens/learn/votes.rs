@@ -3,10 +3,10 @@
 //!
 //! Invariant: while hands are counted, digits do not open other screens.
 
+use crate::input::KeyCode;
 use crate::msg::Cmd;
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
-use crossterm::event::KeyCode;
 use kafkarium_observer::view::{LessonAction, LessonView};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;

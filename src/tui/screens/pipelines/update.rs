@@ -5,6 +5,7 @@
 use super::canvas::BoxGrid;
 use super::layout::{GraphLayout, NodeSlot};
 use super::{PipelineNode, TapRequest, TapState, list, view};
+use crate::input::KeyEvent;
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
@@ -12,7 +13,6 @@ use crate::msg::Cmd;
 use crate::screens::{Click, Screen, records};
 use crate::search::matches_search;
 use crate::update::dismiss;
-use crossterm::event::KeyEvent;
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
 

@@ -6,6 +6,7 @@ use super::completion::{Suggestions, quote_table_name};
 use super::state::QueryScreen;
 use super::view::rows_in_view;
 use crate::headline::HeadlineLevel;
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
@@ -13,7 +14,6 @@ use crate::msg::Cmd;
 use crate::overlays::{self, menu::MenuItem};
 use crate::screens::{Click, Screen};
 use crate::update::{changes, dismiss, show_toast, time};
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_observer::view::{ReadRequest, TailStart};
 use tui_input::Input;
 

@@ -6,6 +6,7 @@
 use super::state::{QueryField, QueryPrompt, RecordsScreen};
 use super::view::{self, max_scroll, row_at, rows_in_view};
 use crate::headline::HeadlineLevel;
+use crate::input::{KeyCode, KeyEvent};
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
@@ -13,7 +14,6 @@ use crate::msg::Cmd;
 use crate::overlays::{self, Overlay, form};
 use crate::screens::{Click, Screen, query};
 use crate::update::{dismiss, show_toast, time};
-use crossterm::event::{KeyCode, KeyEvent};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
 use std::sync::Arc;

@@ -19,12 +19,6 @@ pub type ReplayFn = fn(&str, &str) -> Result<String, String>;
 /// console.
 const REPLAY_MAX: Duration = Duration::from_secs(300);
 
-/// Whether a lesson may have this name: a file name without a path.
-pub fn is_valid_name(name: &str) -> bool {
-    let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
-    !name.is_empty() && !name.starts_with(['.', '-']) && name.len() <= 100 && name.chars().all(is_allowed)
-}
-
 /// Writes the latest commands to `NAME.md` in a directory, and returns a message.
 ///
 /// # Errors
@@ -65,18 +59,5 @@ pub fn save_lesson(
         Ok(()) => Ok(message),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(exists_error()),
         Err(error) => Err(format!("Cannot write {shown}: {error}")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_cannot_contain_a_path() {
-        assert!(is_valid_name("lost-leader.v2"));
-        for name in ["", "../x", "a/b", ".hidden", "-rf", "two words"] {
-            assert!(!is_valid_name(name), "{name}");
-        }
     }
 }

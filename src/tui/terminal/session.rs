@@ -1,17 +1,20 @@
 //! The loop of plain mode: reads commands, and prints text.
 //!
 //! Invariants: the next line is read only after the reply to the last one, so a script in a pipe runs in order. Replies
-//! are printed completely, changes at a limited rate ([`super::ChangeReporter`]). A session with input from a pipe ends after
+//! are printed completely, changes at a limited rate ([`ChangeReporter`]). A session with input from a pipe ends after
 //! the last reply; without any input it runs until a signal.
 //!
 //! Not here: the texts.
 
-use super::{ChangeReporter, replace_symbols, sentences};
-use crate::asciicast::{self, CastRecorder};
+use super::asciicast::{self, CastRecorder};
+use super::saving::{self, ReplayFn};
 use crate::commands::{self, LocalCommand};
-use crate::saving::{self, ReplayFn};
+use crate::driver::{ConsoleDriver, millis, render_screenshot};
+use crate::headline;
+use crate::msg::Msg;
+use crate::plain::{ChangeReporter, replace_symbols, sentences};
 use crate::theme::{Theme, ThemeName};
-use crate::{headline, run};
+use crate::update::update;
 use kafkarium_command::placement::reassign_options;
 use kafkarium_command::{Command, CommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
@@ -106,7 +109,7 @@ struct LineOutput<W> {
 
 impl<W: Write> LineOutput<W> {
     fn now_ms(&self) -> u64 {
-        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
+        millis(self.started_at.elapsed())
     }
 
     fn print_lines(&mut self, lines: &[String]) -> io::Result<()> {
@@ -409,9 +412,13 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
 
     fn screenshot(&mut self, path: &Path) -> io::Result<()> {
         let name = path.to_string_lossy();
-        let screenshot =
-            run::render_screenshot(self.backend, Theme::new(ThemeName::Dark), SCREEN_SIZE.0, SCREEN_SIZE.1, &name);
-        match std::fs::write(path, screenshot) {
+        let mut model =
+            ConsoleDriver::new(self.backend, Theme::new(ThemeName::Dark), SCREEN_SIZE.0, SCREEN_SIZE.1).model;
+        for _ in 0..2 {
+            let view = self.backend.view(&model.view_request());
+            let _ = update(&mut model, Msg::View(view));
+        }
+        match std::fs::write(path, render_screenshot(&model, &name)) {
             Ok(()) => self.out.print_line(format!("Wrote {name}.")),
             Err(error) => self.out.print_line(format!("Failed: {name}: {error}")),
         }

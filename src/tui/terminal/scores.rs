@@ -2,14 +2,11 @@
 //!
 //! Invariants: invalid lines are ignored. If two consoles write the file, no entry is lost.
 
+use crate::screens::learn::LessonScores;
 use etcetera::BaseStrategy;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
-
-/// For each lesson the number of right predictions, and of all.
-pub type LessonScores = BTreeMap<Arc<str>, (u32, u32)>;
 
 /// The path of the file; `None` if there is no home folder.
 pub fn file_path() -> Option<PathBuf> {

@@ -1,4 +1,5 @@
-//! Takes over the terminal, queries its features, and restores it.
+//! Everything of the console that needs a terminal, threads, files, the environment or the wall clock: the two loops ([`run`] and
+//! [`session`]), and the files that they write. This file takes over the terminal, queries its features, and restores it.
 //!
 //! Invariants: [`restore`] restores the terminal completely: no raw mode, no alternate screen, a visible cursor, mouse
 //! and paste modes off. It runs on return, after a panic of the console's thread, and on SIGTERM and SIGHUP. Queries
@@ -6,6 +7,15 @@
 //!
 //! Not here: drawing.
 
+mod asciicast;
+mod events;
+mod recording;
+pub mod run;
+pub mod saving;
+pub mod scores;
+pub mod session;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
 use crossterm::cursor::{Hide, Show};
 use crossterm::event::{DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture};
 use crossterm::execute;
@@ -113,7 +123,7 @@ pub fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
     };
     if clipboard == Clipboard::Terminal {
         let mut out = io::stdout();
-        write!(out, "\x1b]52;c;{}\x07", base64(text.as_bytes()))?;
+        write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
         out.flush()?;
     }
     Ok(clipboard)
@@ -132,19 +142,6 @@ fn load_into_tmux(text: &str) -> bool {
         tmux.wait().map(|status| status.success())
     };
     matches!(load(&["-w"]), Ok(true)) || matches!(load(&[]), Ok(true))
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut out = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let group = chunk.iter().fold(0_u32, |group, byte| group << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
-        for place in 0..4 {
-            let letter = LETTERS[(group >> (18 - 6 * place)) as usize & 63];
-            out.push(if place <= chunk.len() { letter as char } else { '=' });
-        }
-    }
-    out
 }
 
 /// Restores the terminal before the message of an unexpected panic of the console's thread is printed. Messages of
@@ -334,12 +331,5 @@ mod tests {
         for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
             assert_eq!(detect_clipboard("", sty, term), Clipboard::None, "{sty} {term}");
         }
-    }
-
-    #[test]
-    fn the_clipboard_is_base64() {
-        let encode = |text: &str| base64(text.as_bytes());
-        assert_eq!((encode(""), encode("a"), encode("ab")), (String::new(), "YQ==".into(), "YWI=".into()));
-        assert_eq!(encode("localhost:9092"), "bG9jYWxob3N0OjkwOTI=");
     }
 }

@@ -1,0 +1,271 @@
+//! The loop around the pure console, without terminal and clock: passes input, replies and views to `update`, runs its commands
+//! on the cluster, and decides when a frame is due. Times are durations since the console started.
+//!
+//! Invariant: a frame is due only after a change: at most 30 per second, 10 if only offsets and rates have changed, 4 for the
+//! clock alone, none while the cluster is paused.
+//!
+//! Not here: waiting, showing a frame, and commands that need a terminal or a file (the front end, such as `terminal`).
+
+use crate::draw::draw;
+use crate::model::Model;
+use crate::msg::{Cmd, CommandForecast, Msg, TOPICS_MAX};
+use crate::theme::Theme;
+use crate::update::update;
+use crate::{commands, screenshot};
+use kafkarium_observer::view::{ClockMode, ConsoleBackend, LessonAction, SqlState, TailId, ViewChange, ViewRequest};
+use ratatui::buffer::Buffer;
+use ratatui::layout::Rect;
+use std::time::Duration;
+
+const PROGRESS_FRAME: Duration = Duration::from_millis(100);
+const CLOCK_FRAME: Duration = Duration::from_millis(250);
+/// How long a change flashes.
+const FLASH_TIME: Duration = Duration::from_millis(600);
+/// How often the console checks the cluster for changes.
+const POLL_INTERVAL: Duration = Duration::from_millis(33);
+
+/// Drives a model with the input of a front end and the changes of a cluster.
+pub struct ConsoleDriver {
+    pub model: Model,
+    /// The least time between two frames.
+    pub frame_time: Duration,
+    /// The commands for the front end, which takes them after each call. A [`Cmd::Submit`] has been sent: a recording marks it.
+    pub outbox: Vec<Cmd>,
+    drawn_at: Option<Duration>,
+    /// The kind of change that the next frame has to show.
+    pending_change: ViewChange,
+    /// There was input since the last frame, so the next one comes sooner.
+    has_input: bool,
+    event_at: Option<Duration>,
+    last_request: Option<ViewRequest>,
+    tail: Option<TailId>,
+    /// The last state of the SQL query that the console got.
+    sql: SqlState,
+}
+
+impl ConsoleDriver {
+    /// A console for a screen of this size. Its first frame is due.
+    pub fn new(backend: &impl ConsoleBackend, theme: Theme, columns: u16, rows: u16) -> ConsoleDriver {
+        let commands = commands::palette_commands(backend.commands()).into();
+        ConsoleDriver {
+            model: Model::new(theme, commands, Rect::new(0, 0, columns, rows)),
+            frame_time: Duration::from_millis(33),
+            outbox: Vec::new(),
+            drawn_at: None,
+            pending_change: ViewChange::State,
+            has_input: false,
+            event_at: None,
+            last_request: None,
+            tail: None,
+            sql: SqlState::default(),
+        }
+    }
+
+    /// How long to wait for input.
+    pub fn input_timeout(&self, now: Duration) -> Duration {
+        self.time_left(now).map_or(POLL_INTERVAL, |left| left.min(POLL_INTERVAL))
+    }
+
+    /// The time until the next frame may be drawn; `None` if nothing has changed.
+    fn time_left(&self, now: Duration) -> Option<Duration> {
+        let least = match self.pending_change {
+            ViewChange::Nothing => return None,
+            _ if self.has_input => self.frame_time / 4,
+            ViewChange::State => self.frame_time,
+            _ => PROGRESS_FRAME,
+        };
+        Some(self.drawn_at.map_or(Duration::ZERO, |at| (at + least).saturating_sub(now)))
+    }
+
+    pub fn is_frame_due(&self, now: Duration) -> bool {
+        self.time_left(now) == Some(Duration::ZERO)
+    }
+
+    /// Requests a frame although the model is the same: the screen has another size, or has lost its content.
+    pub fn request_frame(&mut self) {
+        self.pending_change = ViewChange::State;
+    }
+
+    /// Handles a key, a mouse event or pasted text.
+    pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
+        (self.pending_change, self.has_input) = (ViewChange::State, true);
+        self.dispatch(backend, Msg::Tick(millis(now)));
+        self.dispatch(backend, msg);
+    }
+
+    /// Passes a message to the console, and runs its commands until there are no more.
+    pub fn dispatch(&mut self, backend: &mut impl ConsoleBackend, msg: Msg) {
+        let mut queue = vec![msg];
+        while let Some(msg) = queue.pop() {
+            for cmd in update(&mut self.model, msg) {
+                if cmd == Cmd::Quit {
+                    return self.outbox.push(cmd);
+                }
+                queue.extend(self.execute(backend, cmd));
+            }
+        }
+    }
+
+    /// Runs a command of the console. An immediate result goes back to the console.
+    fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
+        match &cmd {
+            // The tail reads the cluster that the user leaves.
+            Cmd::Lesson(LessonAction::Open(_) | LessonAction::Leave) => self.replace_tail(None, backend),
+            Cmd::Submit(_) => self.outbox.push(cmd.clone()),
+            _ => {}
+        }
+        match execute_on_backend(backend, cmd) {
+            BackendResult::Handled(msg) => return msg,
+            BackendResult::Unhandled(cmd) => match cmd {
+                Cmd::OpenTail(topic, from) => self.replace_tail(Some(backend.open_tail(&topic, from)), backend),
+                Cmd::Read(request) => self.replace_tail(Some(backend.open_reader(&request)), backend),
+                Cmd::CloseTail | Cmd::StopReading => self.replace_tail(None, backend),
+                cmd => self.outbox.push(cmd),
+            },
+        }
+        None
+    }
+
+    fn replace_tail(&mut self, tail: Option<TailId>, backend: &mut impl ConsoleBackend) {
+        if let Some(old) = std::mem::replace(&mut self.tail, tail) {
+            backend.close_tail(old);
+        }
+    }
+
+    /// Handles replies, records and changes of the cluster.
+    pub fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend, now: Duration) {
+        for reply in backend.replies() {
+            self.pending_change = ViewChange::State;
+            self.dispatch(backend, Msg::Reply(reply));
+        }
+        if let (Some(tail), capacity @ 1..) = (self.tail, self.model.tail_capacity()) {
+            let batch = backend.poll_tail(tail, capacity);
+            if !batch.records.is_empty() || batch.skipped > 0 {
+                self.pending_change = self.pending_change.max(ViewChange::Progress);
+            }
+            self.dispatch(backend, Msg::Tail(batch));
+        }
+        if let Some(state) = backend.sql().filter(|state| !self.sql.shows_same_as(state)) {
+            self.pending_change = self.pending_change.max(ViewChange::Progress);
+            self.sql = state.clone();
+            self.dispatch(backend, Msg::Sql(state));
+        }
+        if let Some((line, reply)) = backend.poll_query() {
+            self.pending_change = self.pending_change.max(ViewChange::Progress);
+            self.dispatch(backend, Msg::QueryReply(line, reply));
+        }
+        let change = backend.changed();
+        if change == ViewChange::State {
+            self.event_at = Some(now);
+        }
+        self.pending_change = self.pending_change.max(change).max(self.animation_change(now));
+        if self.last_request.as_ref() != Some(&self.model.view_request()) {
+            self.pending_change = ViewChange::State;
+        }
+        let shown = (self.model.toasts.len(), self.model.echo);
+        self.dispatch(backend, Msg::Tick(millis(now)));
+        if (self.model.toasts.len(), self.model.echo) != shown {
+            self.pending_change = ViewChange::State;
+        }
+    }
+
+    /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
+    fn animation_change(&self, now: Duration) -> ViewChange {
+        let live = matches!(self.model.view.clock, ClockMode::Live { .. });
+        let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
+        let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME);
+        if live && (flashes || clock) { ViewChange::Progress } else { ViewChange::Nothing }
+    }
+
+    /// Gets the view for the next frame.
+    pub fn refresh_view(&mut self, backend: &mut impl ConsoleBackend) {
+        // A view can move the window, which needs another view: two are always enough.
+        for _ in 0..2 {
+            let request = self.model.view_request();
+            let view = backend.view(&request);
+            self.last_request = Some(request);
+            self.dispatch(backend, Msg::View(view));
+            if self.last_request.as_ref() == Some(&self.model.view_request()) {
+                break;
+            }
+        }
+    }
+
+    /// The front end has shown a frame.
+    pub fn on_frame_drawn(&mut self, now: Duration) {
+        (self.pending_change, self.has_input, self.drawn_at) = (ViewChange::Nothing, false, Some(now));
+    }
+}
+
+/// A time in whole milliseconds.
+pub fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The result of a command that may be for the cluster.
+pub enum BackendResult {
+    /// It was for the cluster. This is the immediate result.
+    Handled(Option<Msg>),
+    /// It is for the terminal.
+    Unhandled(Cmd),
+}
+
+/// Runs a command on the cluster.
+pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> BackendResult {
+    BackendResult::Handled(match cmd {
+        Cmd::Submit(line) => {
+            backend.submit(&line);
+            None
+        }
+        Cmd::Produce(draft) => {
+            backend.produce(&draft);
+            None
+        }
+        Cmd::RequestForecast(line) => {
+            let consequence = backend.predict_effect(&line);
+            let undo = backend.undo_of(&line);
+            let preview = backend.preview(&line);
+            Some(Msg::Forecast(CommandForecast { line, consequence, undo, preview }))
+        }
+        Cmd::Complete(line) => {
+            let completion = backend.complete(&line);
+            Some(Msg::Completion { line, completion })
+        }
+        Cmd::Lesson(action) => {
+            let switches_cluster = matches!(action, LessonAction::Open(_) | LessonAction::Leave);
+            backend.lesson_action(action);
+            switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.commands()).into()))
+        }
+        Cmd::Refresh => {
+            backend.refresh();
+            None
+        }
+        Cmd::RunSql(query) => {
+            backend.set_sql_query(query.as_deref());
+            None
+        }
+        Cmd::Query(line) => {
+            backend.send_query(&line);
+            None
+        }
+        Cmd::SetPassword(new) => match backend.set_password(&new) {
+            Some(_) => None,
+            None => Some(notice(Err("this cluster keeps no passwords".to_owned()))),
+        },
+        Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
+        other => return BackendResult::Unhandled(other),
+    })
+}
+
+/// A message with the result, or with the reason of a failure.
+pub fn notice(result: Result<String, String>) -> Msg {
+    let is_ok = result.is_ok();
+    Msg::Notice { is_ok, text: result.unwrap_or_else(|reason| reason) }
+}
+
+/// The screen of a model as the content of a file with this name.
+pub fn render_screenshot(model: &Model, file_name: &str) -> String {
+    let mut buffer = Buffer::empty(model.area);
+    draw(model, &model.view, &model.theme, model.area, &mut buffer);
+    screenshot::render_by_extension(&buffer, file_name)
+}

@@ -1,0 +1,486 @@
+//! The console in a terminal: reads events, shows the frames of a [`ConsoleDriver`], and runs the commands that need a terminal or a file.
+//!
+//! Invariants: one thread, without async. All waiting events are processed before one frame is drawn. The terminal is
+//! restored however the loop ends.
+//!
+//! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
+
+use super::recording::{OutputCapture, ScreenRecording, TeeStdout};
+use super::saving::{self, ReplayFn};
+use super::{events, scores};
+use crate::draw::{draw, post_process};
+use crate::driver::{ConsoleDriver, millis, notice, render_screenshot};
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::msg::{Cmd, Msg};
+use crate::pen::Pen;
+use crate::screens::error_pages::{self, PortChoice, PortInUse};
+use crate::screens::learn::LessonScores;
+use crate::terminal::{self, Clipboard, Signal, TerminalProbe};
+use crate::theme::{self, Theme, ThemeName};
+use crate::update::update;
+use crossterm::event::{self, Event, MouseEventKind};
+use kafkarium_observer::observation::file::write_new_file;
+use kafkarium_observer::view::ConsoleBackend;
+use kafkarium_text::saved_queries;
+use ratatui::backend::CrosstermBackend;
+use ratatui::buffer::Buffer;
+use ratatui::layout::{Rect, Size};
+use ratatui::{Terminal, TerminalOptions};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+use std::time::{Duration, Instant};
+
+/// How the console is to look and behave.
+#[derive(Debug, Clone)]
+pub struct ConsoleOptions {
+    /// `--theme`. `None`: the environment and the terminal decide.
+    pub theme: Option<ThemeName>,
+    /// `--ascii`. `None`: the environment and the terminal decide.
+    pub ascii: Option<bool>,
+    /// Catch the mouse.
+    pub mouse: bool,
+    /// `--reduced-motion` or `REDUCE_MOTION=1`.
+    pub reduced_motion: bool,
+    /// Leave the terminal's own background.
+    pub keep_background: bool,
+    /// Explain glyphs and bars (the first three starts).
+    pub legend: bool,
+    /// The file with the lines of earlier runs, the oldest first. `None`: they are not saved.
+    pub history_file: Option<PathBuf>,
+    /// The file with the finished lessons. `None`: they are not saved.
+    pub lessons_file: Option<PathBuf>,
+    /// How `save` plays a demo.
+    pub replay: ReplayFn,
+    /// Record from the first frame on.
+    pub record: Option<PathBuf>,
+    /// Begin with the open lesson, or with the list of lessons.
+    pub starts_in_lesson: bool,
+    /// Begin in presenter mode.
+    pub is_presenting: bool,
+}
+
+impl Default for ConsoleOptions {
+    fn default() -> ConsoleOptions {
+        ConsoleOptions {
+            theme: None,
+            ascii: None,
+            mouse: true,
+            reduced_motion: std::env::var("REDUCE_MOTION").is_ok_and(|value| value == "1"),
+            keep_background: false,
+            legend: true,
+            history_file: None,
+            lessons_file: None,
+            replay: |_, _| Err("no simulator is here".to_owned()),
+            record: None,
+            starts_in_lesson: false,
+            is_presenting: false,
+        }
+    }
+}
+
+/// Why the console ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExitReason {
+    /// The user left.
+    Quit,
+    /// SIGTERM or SIGINT.
+    Terminated,
+    /// SIGHUP, or the terminal cannot be written to any more.
+    TerminalGone,
+}
+
+/// Runs the console until the user leaves or a signal ends the process.
+///
+/// # Errors
+/// If the terminal cannot be used. One that is closed later is [`ExitReason::TerminalGone`].
+pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ExitReason> {
+    let signals = terminal::signal_receiver()?;
+    terminal::enter(options.mouse)?;
+    let (theme, probe) = detect_theme(&options);
+    let history_file = options.history_file.clone();
+    let result = Console::new(theme, probe, options, &backend).and_then(|mut console| {
+        let exit = console.run(&mut backend, &signals);
+        console.end_recording();
+        if let Some(file) = history_file {
+            // The program does not fail if it cannot save the history.
+            let _ = std::fs::write(file, console.driver.model.history.join("\n"));
+        }
+        exit
+    });
+    terminal::restore();
+    match result {
+        Err(error) if is_terminal_closed(&error) => Ok(ExitReason::TerminalGone),
+        result => result,
+    }
+}
+
+/// Shows the page for a port in use, and returns the user's choice.
+///
+/// # Errors
+/// When the terminal cannot be used.
+pub fn prompt_for_port(page: &PortInUse, options: &ConsoleOptions) -> io::Result<PortChoice> {
+    let signals = terminal::signal_receiver()?;
+    terminal::enter(false)?;
+    let (theme, _) = detect_theme(options);
+    let result = port_prompt_loop(page, &theme, &signals);
+    terminal::restore();
+    result
+}
+
+fn port_prompt_loop(page: &PortInUse, theme: &Theme, signals: &Receiver<Signal>) -> io::Result<PortChoice> {
+    let mut screen = TerminalScreen::new()?;
+    loop {
+        screen.draw(|area, buffer| {
+            let mut pen = Pen { buffer, theme };
+            pen.clear(area, theme::Background::Canvas);
+            error_pages::draw_port_in_use(&mut pen, area, page);
+            post_process(theme, buffer);
+        })?;
+        if matches!(signals.try_recv(), Ok(Signal::Terminate | Signal::HangUp)) {
+            return Ok(PortChoice::Quit);
+        }
+        if !terminal::wait_for_input(Duration::from_millis(200))? {
+            continue;
+        }
+        if let Some(Msg::Key(key)) = events::to_msg(event::read()?) {
+            let control = key.modifiers.contains(KeyModifiers::CONTROL);
+            match (key.code, page.free) {
+                (KeyCode::Enter, Some((first, _))) => return Ok(PortChoice::UseFrom(first)),
+                (KeyCode::Char('r'), _) => return Ok(PortChoice::TryAgain),
+                (KeyCode::Char('q') | KeyCode::Esc, _) => return Ok(PortChoice::Quit),
+                (KeyCode::Char('c'), _) if control => return Ok(PortChoice::Quit),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// Chooses the theme by the options, the environment, and the terminal's responses to queries.
+fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalProbe) {
+    let variable = |name: &str| std::env::var(name).unwrap_or_default();
+    let term = variable("TERM");
+    let is_basic = matches!(&term[..], "linux" | "dumb" | "");
+    let probe = if is_basic { TerminalProbe::default() } else { terminal::probe() };
+    let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
+    let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
+    let light = probe.light.unwrap_or(false);
+    let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &variable("COLORTERM"), &term, light);
+    let ascii = options.ascii.unwrap_or(is_basic || !utf8 || probe.wide_glyphs);
+    let theme =
+        Theme { ascii, keep_background: options.keep_background, reduced_motion: options.reduced_motion, ..theme };
+    (theme, probe)
+}
+
+/// Whether an error means that there is no terminal any more.
+fn is_terminal_closed(error: &io::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, UnexpectedEof};
+    // A terminal whose other end is closed returns EIO.
+    matches!(error.kind(), BrokenPipe | UnexpectedEof) || error.raw_os_error() == Some(5)
+}
+
+/// A terminal to show frames on.
+struct TerminalScreen {
+    terminal: Terminal<CrosstermBackend<TeeStdout>>,
+    capture: OutputCapture,
+}
+
+impl TerminalScreen {
+    fn new() -> io::Result<TerminalScreen> {
+        let capture = OutputCapture::default();
+        let backend = CrosstermBackend::new(TeeStdout::new(&capture));
+        let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
+        Ok(TerminalScreen { terminal, capture })
+    }
+
+    fn draw(&mut self, paint: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
+        terminal::begin_frame()?;
+        self.terminal.draw(|frame| {
+            let area = frame.area();
+            paint(area, frame.buffer_mut());
+        })?;
+        terminal::end_frame()
+    }
+}
+
+/// The console while it runs.
+struct Console {
+    driver: ConsoleDriver,
+    screen: TerminalScreen,
+    started_at: Instant,
+    late_filter: LateResponseFilter,
+    recording: Option<ScreenRecording>,
+    replay: ReplayFn,
+    /// The file for finished lessons, and what it contains.
+    lessons: (Option<PathBuf>, LessonScores),
+}
+
+impl Console {
+    fn new(
+        theme: Theme,
+        probe: TerminalProbe,
+        options: ConsoleOptions,
+        backend: &impl ConsoleBackend,
+    ) -> io::Result<Console> {
+        let screen = TerminalScreen::new()?;
+        let size = screen.terminal.size()?;
+        let mut driver = ConsoleDriver::new(backend, theme, size.width, size.height);
+        // A terminal that takes 80 ms to answer is far away: fewer frames, so that keys are not delayed.
+        if probe.echo_ms.is_some_and(|echo| echo > 80) {
+            driver.frame_time = Duration::from_millis(100);
+        }
+        let model = &mut driver.model;
+        model.mouse = options.mouse;
+        model.legend = options.legend;
+        model.is_presenting = options.is_presenting;
+        if options.starts_in_lesson {
+            model.screen = crate::screens::Screen::Learn;
+        }
+        model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
+        model.history = options.history_file.as_deref().map(read_history).unwrap_or_default();
+        let record = options.record.as_deref();
+        let recording = record
+            .map(|path| ScreenRecording::start(path, (size.width, size.height), &screen.capture, 0))
+            .transpose()?;
+        let lessons = (options.lessons_file, model.learn.scores.clone());
+        Ok(Console {
+            driver,
+            screen,
+            started_at: Instant::now(),
+            late_filter: LateResponseFilter::default(),
+            recording,
+            replay: options.replay,
+            lessons,
+        })
+    }
+
+    fn run(&mut self, backend: &mut impl ConsoleBackend, signals: &Receiver<Signal>) -> io::Result<ExitReason> {
+        // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
+        self.screen.terminal.clear()?;
+        loop {
+            if terminal::wait_for_input(self.driver.input_timeout(self.started_at.elapsed()))? {
+                // All waiting events are handled before the next frame.
+                loop {
+                    self.on_event(backend, event::read()?);
+                    if self.run_commands(backend)? {
+                        return Ok(ExitReason::Quit);
+                    }
+                    if !terminal::wait_for_input(Duration::ZERO)? {
+                        break;
+                    }
+                }
+            }
+            for signal in signals.try_iter() {
+                match signal {
+                    Signal::Terminate => return Ok(ExitReason::Terminated),
+                    Signal::HangUp => return Ok(ExitReason::TerminalGone),
+                    Signal::Continue => self.reenter_terminal()?,
+                }
+            }
+            self.driver.poll_cluster(backend, self.started_at.elapsed());
+            if self.run_commands(backend)? {
+                return Ok(ExitReason::Quit);
+            }
+            if self.driver.is_frame_due(self.started_at.elapsed()) {
+                self.render(backend)?;
+            }
+        }
+    }
+
+    fn on_event(&mut self, backend: &mut impl ConsoleBackend, event: Event) {
+        if matches!(&event, Event::Mouse(mouse) if mouse.kind == MouseEventKind::Moved) {
+            return;
+        }
+        self.driver.request_frame();
+        let now = self.started_at.elapsed();
+        match events::to_msg(event) {
+            Some(Msg::Key(key)) if self.late_filter.consumes(&key, now) => {}
+            Some(msg) => self.driver.on_input(backend, msg, now),
+            None => {}
+        }
+    }
+
+    fn now_ms(&self) -> u64 {
+        millis(self.started_at.elapsed())
+    }
+
+    /// Runs the commands that the driver leaves to the terminal, until there are no more. Returns whether the user quits.
+    fn run_commands(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<bool> {
+        while !self.driver.outbox.is_empty() {
+            let cmd = self.driver.outbox.remove(0);
+            if cmd == Cmd::Quit {
+                return Ok(true);
+            }
+            if let Some(msg) = self.execute(backend, cmd)? {
+                self.driver.dispatch(backend, msg);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Runs a command that needs the terminal or a file. An immediate result goes back to the console.
+    fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
+        let failure = |reason| notice(Err(reason));
+        Ok(Some(match cmd {
+            Cmd::Copy(text) => copy(&text)?,
+            Cmd::CopyFile(path) => match std::fs::read_to_string(&path) {
+                Ok(text) => copy(&text)?,
+                Err(error) => failure(format!("{}: {error}", path.display())),
+            },
+            Cmd::Screenshot(path) => self.screenshot(&path),
+            Cmd::Record(path) => self.record(path)?,
+            Cmd::SaveRecording(path) => notice(backend.recording().and_then(|file| write_new_file(&path, &file))),
+            Cmd::SaveLesson { name, overwrite } => {
+                notice(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))
+            }
+            Cmd::SaveQuery { name, sql } => {
+                notice(saved_queries::write(&name, &sql).map(|path| format!("Saved {}", path.display())))
+            }
+            Cmd::ListQueries => saved_queries::names().map_or_else(failure, Msg::SavedQueries),
+            Cmd::OpenQuery(name) => saved_queries::read(&name).map_or_else(failure, Msg::SavedQuery),
+            Cmd::Submit(line) => {
+                // The marker has the time of the key: a simulated cluster may have taken long to run the line.
+                let sent_ms = self.driver.model.now_ms;
+                self.with_recording(|recording, _| recording.record_command(sent_ms, &line));
+                return Ok(None);
+            }
+            Cmd::Mouse(on) => return terminal::set_mouse_capture(on).map(|()| None),
+            Cmd::Redraw => return self.screen.terminal.clear().map(|()| None),
+            Cmd::Suspend => {
+                terminal::suspend_process();
+                return self.reenter_terminal().map(|()| None);
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    fn screenshot(&self, path: &Path) -> Msg {
+        let name = path.to_string_lossy();
+        let written = std::fs::write(path, render_screenshot(&self.driver.model, &name));
+        notice(written.map(|()| format!("Wrote {name}")).map_err(|error| format!("Cannot write {name}: {error}")))
+    }
+
+    /// Starts a recording, or ends the present one.
+    fn record(&mut self, path: Option<PathBuf>) -> io::Result<Msg> {
+        let ended = self.end_recording();
+        let area = self.driver.model.area;
+        Ok(match (path, ended) {
+            (None, Some(path)) => Msg::Notice { is_ok: true, text: format!("Recorded {}", path.display()) },
+            (None, None) => Msg::Notice { is_ok: false, text: "Nothing is recorded".to_owned() },
+            (Some(path), _) => {
+                match ScreenRecording::start(&path, (area.width, area.height), &self.screen.capture, self.now_ms()) {
+                    Ok(recording) => {
+                        self.recording = Some(recording);
+                        self.screen.terminal.clear()?;
+                        Msg::Notice { is_ok: true, text: format!("Records to {}; record off ends it", path.display()) }
+                    }
+                    Err(error) => Msg::Notice { is_ok: false, text: format!("Cannot record to {error}") },
+                }
+            }
+        })
+    }
+
+    /// If the recording cannot be written, it ends with a message, and the console continues.
+    fn with_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64) -> io::Result<()>) {
+        let now_ms = self.now_ms();
+        let Some(recording) = &mut self.recording else { return };
+        if let Err(error) = write(recording, now_ms) {
+            let text = format!("The recording {} ended: {error}", recording.path().display());
+            self.end_recording();
+            let _ = update(&mut self.driver.model, Msg::Notice { is_ok: false, text });
+        }
+    }
+
+    /// Ends the recording, and returns its path.
+    fn end_recording(&mut self) -> Option<PathBuf> {
+        let recording = self.recording.take()?;
+        let path = recording.path().to_owned();
+        // A recording without its last event is valid.
+        let _ = recording.finish(self.now_ms());
+        Some(path)
+    }
+
+    /// Takes over the terminal again, in any state.
+    fn reenter_terminal(&mut self) -> io::Result<()> {
+        terminal::enter(self.driver.model.mouse)?;
+        self.screen.terminal.clear()?;
+        self.driver.request_frame();
+        Ok(())
+    }
+
+    /// Saves the finished lessons whenever they change.
+    fn save_lessons(&mut self) {
+        let (Some(file), saved) = &mut self.lessons else { return };
+        if *saved != self.driver.model.learn.scores {
+            saved.clone_from(&self.driver.model.learn.scores);
+            // The console does not fail if it cannot save them.
+            let _ = scores::save(file, saved);
+        }
+    }
+
+    /// Gets a view and draws it.
+    fn render(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<()> {
+        let Size { width, height } = self.screen.terminal.size()?;
+        if (width, height) != (self.driver.model.area.width, self.driver.model.area.height) {
+            self.with_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
+            self.driver.dispatch(backend, Msg::Resize(width, height));
+        }
+        self.driver.refresh_view(backend);
+        self.run_commands(backend)?;
+        let model = &self.driver.model;
+        self.screen.draw(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
+        let view = Arc::clone(&self.driver.model.view);
+        self.with_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
+        self.save_lessons();
+        self.driver.on_frame_drawn(self.started_at.elapsed());
+        Ok(())
+    }
+}
+
+fn read_history(file: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(file).unwrap_or_default();
+    text.lines().filter(|line| !line.is_empty()).map(str::to_string).collect()
+}
+
+/// Puts a text on the clipboard, and returns the message about it.
+fn copy(text: &str) -> io::Result<Msg> {
+    // An empty text would only clear the clipboard.
+    if text.is_empty() {
+        return Ok(notice(Err("There is nothing to copy".to_owned())));
+    }
+    let line = first_line(text);
+    Ok(notice(match terminal::copy_to_clipboard(text)? {
+        Clipboard::Terminal => Ok(format!("Copied {line}")),
+        Clipboard::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
+        Clipboard::None => Err(format!("This terminal has no clipboard. To copy by hand: {line}")),
+    }))
+}
+
+fn first_line(text: &str) -> String {
+    let line = text.lines().next().unwrap_or_default();
+    if line.chars().count() > 60 { line.chars().take(59).chain(['…']).collect() } else { line.to_string() }
+}
+
+/// Drops a late response of the terminal to a query: `Alt-]` up to its end, in the first seconds.
+#[derive(Debug, Default)]
+struct LateResponseFilter {
+    is_in_response: bool,
+}
+
+impl LateResponseFilter {
+    fn consumes(&mut self, key: &KeyEvent, age: Duration) -> bool {
+        if age > Duration::from_secs(3) {
+            return false;
+        }
+        let alt = key.modifiers.contains(KeyModifiers::ALT);
+        if !self.is_in_response {
+            self.is_in_response = alt && key.code == KeyCode::Char(']');
+            return self.is_in_response;
+        }
+        let bell = key.code == KeyCode::Char('g') && key.modifiers.contains(KeyModifiers::CONTROL);
+        let end = alt && key.code == KeyCode::Char('\\');
+        self.is_in_response = !(bell || end);
+        true
+    }
+}
