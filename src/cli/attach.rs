@@ -20,7 +20,7 @@ use kafkarium_command::Reply;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_text::escape;
-use kafkarium_tui::run;
+use kafkarium_tui::terminal::run;
 use serde_json::{Value, json};
 use std::io::{Write, stdin};
 use std::sync::Arc;

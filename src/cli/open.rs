@@ -9,7 +9,7 @@ use clap::Args;
 use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::recorded::RecordingBackend;
 use kafkarium_observer::observation::file::{Recording, RecordingError};
-use kafkarium_tui::run;
+use kafkarium_tui::terminal::run;
 use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};

@@ -28,7 +28,7 @@ use kafkarium_command::Command;
 use kafkarium_lessons::{OLD_NAMES, lessons, next_lesson, parse_builtin};
 use kafkarium_observer::lesson_model::{Lesson, ShownPart};
 use kafkarium_tui::plain::lesson;
-use kafkarium_tui::run::{self, ConsoleOptions};
+use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::fs;
 use std::io::{self, BufRead, IsTerminal};
 use std::path::Path;

@@ -17,7 +17,7 @@ use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::sim::backend::SimBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::{SimOptions, SimRun};
-use kafkarium_tui::run;
+use kafkarium_tui::terminal::run;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 
