@@ -154,14 +154,6 @@ impl SimClient {
         }
     }
 
-    /// The member of a group, if it is one, to change it.
-    pub fn as_group_member_mut(&mut self) -> Option<&mut SimGroupMember> {
-        match &mut self.role {
-            ClientRole::GroupMember(member) => Some(member),
-            _ => None,
-        }
-    }
-
     /// The member of a share group, if it is one.
     pub fn as_share_member(&self) -> Option<&SimShareMember> {
         match &self.role {

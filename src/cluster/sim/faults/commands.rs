@@ -1,8 +1,7 @@
 //! Faults as commands of the command language, for plans and for the trace.
 
-use crate::sim::faults::disks::SimDiskFault;
 use crate::sim::faults::links::{LinkFault, MIN_EXTRA_DELAY};
-use crate::sim::faults::{SimFault, corruption};
+use crate::sim::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiName, ByteRate, ByteSize, LinkSpec, Percentage, Skew};
 use kafkarium_command::{
     BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropCommand, LinkCommand, MessageDirection,

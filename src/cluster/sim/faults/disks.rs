@@ -6,9 +6,9 @@
 //!
 //! Not here: the simulated disk (`disk`), and the broker's reaction (`world`).
 
-use crate::sim::faults::links;
 use crate::sim::faults::{FaultPlan, SimFault, corruption, has_complete_replica_without, is_healthy_except};
-use crate::sim::world::disk::{DamageKind, DiskFailure};
+use crate::sim::faults::{SimDiskFault, links};
+use crate::sim::world::disk::DiskFailure;
 use crate::sim::world::{PowerState, World};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -24,23 +24,6 @@ const DURATION_MS_MAX: u64 = 4_000;
 /// How much longer a write takes on a slow disk, in microseconds.
 const SLOW_US_MIN: u64 = 1_000;
 const SLOW_US_MAX: u64 = 500_000;
-
-/// A disk fault, or its end.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SimDiskFault {
-    /// Every write takes so many microseconds longer.
-    Slow(u64),
-    /// No space left.
-    Full,
-    /// Every read and write is refused.
-    Fail,
-    /// The last record on the disk of a broker that is down is damaged.
-    DamageTail,
-    /// Synced data is damaged; the number determines the place.
-    Damage(DamageKind, u32),
-    /// The disk is fast, works and has space again.
-    Heal,
-}
 
 /// The classes of disk faults that a seed may turn off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

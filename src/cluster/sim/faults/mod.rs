@@ -8,15 +8,16 @@
 pub mod commands;
 pub mod corruption;
 pub mod disks;
+mod injector;
 pub mod links;
 pub mod nemesis;
 pub mod network_partitions;
 pub mod repeated;
 mod scenarios;
 
-use crate::sim::faults::disks::{DiskSwarm, SimDiskFault};
+use crate::sim::faults::disks::DiskSwarm;
 use crate::sim::faults::links::{LinkFault, LinkSwarm};
-use crate::sim::world::disk::DiskFailure;
+use crate::sim::world::disk::{DamageKind, DiskFailure};
 use crate::sim::world::{self, PowerState, SimEvent, SimNode, StepOutcome, World};
 use kafka_protocol::messages::ApiKey;
 use kafkarium_command::link_faults::{Link, LinkFaults};
@@ -72,6 +73,23 @@ pub enum SimFault {
     Skew(BrokerId, i64),
     /// kill −9 of the process that all brokers run in.
     KillAll,
+}
+
+/// A disk fault, or its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SimDiskFault {
+    /// Every write takes so many microseconds longer.
+    Slow(u64),
+    /// No space left.
+    Full,
+    /// Every read and write is refused.
+    Fail,
+    /// The last record on the disk of a broker that is down is damaged.
+    DamageTail,
+    /// Synced data is damaged; the number determines the place.
+    Damage(DamageKind, u32),
+    /// The disk is fast, works and has space again.
+    Heal,
 }
 
 /// The classes of faults that a seed may turn off.

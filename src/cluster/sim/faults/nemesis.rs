@@ -7,17 +7,16 @@
 //!
 //! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults (`scenarios.rs`).
 
-use crate::sim::faults::disks::SimDiskFault;
+use crate::sim::faults::injector::{FaultInjector, round_to_microsecond};
 use crate::sim::faults::scenarios::FaultScenario;
-use crate::sim::faults::{FaultPlan, SimFault};
+use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault};
 use crate::sim::world::disk::DamageKind;
-use crate::sim::world::{PowerState, SimEvent, StepOutcome, World};
+use crate::sim::world::{PowerState, StepOutcome, World};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{EventKind, SnapshotScope};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
-use std::sync::Arc;
 
 /// Which kinds of triggered faults a seed has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -56,14 +55,6 @@ pub struct Nemesis {
     cooldown_until: Instant,
     /// Draws the one voter per run that forgets a commit. Its own generator keeps the seed's other choices unchanged.
     vote_loss: Option<Prng>,
-}
-
-/// Adds faults to the plan and to the simulated cluster.
-pub(in crate::sim) struct FaultInjector<'a> {
-    pub rng: &'a mut Prng,
-    pub world: &'a mut World,
-    plan: &'a mut FaultPlan,
-    until: Instant,
 }
 
 impl Nemesis {
@@ -289,45 +280,4 @@ fn high_watermark(world: &World, broker: BrokerId, partition: PartitionId) -> i6
     let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
     let snapshot = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
     snapshot.map_or(i64::MAX, |replica| replica.high_watermark)
-}
-
-impl FaultInjector<'_> {
-    /// Plans a fault so many microseconds from now, and its end so many milliseconds from now.
-    pub fn inject(&mut self, at_us: u64, fault: SimFault, back_ms: u64, remedy: SimFault) {
-        let at = round_to_microsecond(self.world.now, at_us);
-        if at >= self.until {
-            return;
-        }
-        let back = round_to_microsecond(self.world.now, back_ms * 1_000).max(at).min(self.until);
-        self.schedule(at, fault);
-        self.schedule(back, remedy);
-    }
-
-    fn schedule(&mut self, at: Instant, fault: SimFault) {
-        self.world.schedule(at, SimEvent::Fault(Arc::new(fault)));
-        self.plan.faults.push((at, fault));
-    }
-
-    /// The active controller, if there is one now.
-    pub fn controller(&self) -> Option<BrokerId> {
-        let is_active = |node: &crate::sim::world::SimNode| {
-            node.broker.as_ref().is_some_and(kafkarium_engine::broker::Broker::is_active_controller)
-        };
-        self.world.nodes.iter().find(|(_, node)| is_active(node)).map(|(id, _)| *id)
-    }
-
-    /// A partition as a broker knows it.
-    pub fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
-        self.world.nodes[&broker].broker.as_ref()?.image().partition(partition).cloned()
-    }
-
-    /// A number of milliseconds within a range.
-    pub fn random_ms(&mut self, low: u64, high: u64) -> u64 {
-        self.rng.range(low, high)
-    }
-}
-
-/// A moment of a plan: after now, in whole microseconds.
-fn round_to_microsecond(now: Instant, after_us: u64) -> Instant {
-    Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
 }

@@ -5,7 +5,7 @@
 //! progress is dropped.
 
 use crate::sim::faults::SimFault;
-use crate::sim::faults::nemesis::FaultInjector;
+use crate::sim::faults::injector::FaultInjector;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};

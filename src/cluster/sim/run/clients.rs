@@ -117,10 +117,7 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
     if !rng.chance(1, 3) && !is_forced {
         return;
     }
-    add_client(
-        world,
-        ClientRole::TopicCreator(Box::new(TopicCreator::new(&[new_topic(ACCOUNTS, ACCOUNT_PARTITIONS, REPLICAS)]))),
-    );
+    create_topics(world, &[new_topic(ACCOUNTS, ACCOUNT_PARTITIONS, REPLICAS)]);
     let shares_name = rng.chance(1, 4);
     for number in 0..rng.range(1, 2) {
         let timeout_ms = rng.range(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
@@ -141,18 +138,7 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
     }
     let topics = vec![ACCOUNTS.to_owned()];
     let begins_at = world.now;
-    add_consumer(
-        world,
-        ReaderConfig {
-            topics,
-            start: StartOffset::Earliest,
-            begins_at,
-            until,
-            is_tracked: false,
-            read_committed: true,
-            rack: None,
-        },
-    );
+    add_consumer(world, ReaderConfig { read_committed: true, ..reader(topics, begins_at, until) });
 }
 
 /// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
@@ -166,7 +152,7 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
         ("min.cleanable.dirty.ratio", "0.01".to_owned()),
     ];
     let topic = NewTopic { configs, ..new_topic(COMPACTED, 1, REPLICAS) };
-    add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(&[topic]))));
+    create_topics(world, &[topic]);
     for _ in 0..rng.range(1, 2) {
         let load = ProducerLoad {
             until,
@@ -183,15 +169,8 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
 pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until: Instant) {
     if rng.chance(1, 6) {
         let span = (world.now.plus_millis(500), until);
-        add_client(
-            world,
-            ClientRole::OffsetCommitter(Box::new(RandomCommitter::new(
-                "topic-0",
-                PARTITIONS,
-                span,
-                rng.fork("staging"),
-            ))),
-        );
+        let committer = RandomCommitter::new("topic-0", PARTITIONS, span, rng.fork("staging"));
+        add_client(world, ClientRole::OffsetCommitter(Box::new(committer)));
     }
     if !rng.chance(2, 5) {
         return;
@@ -203,10 +182,7 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
     let has_churn = rng.chance(2, 3);
     let stalls_one_in = if rng.chance(1, 2) { rng.range(10, 60) } else { 0 };
     if processes {
-        add_client(
-            world,
-            ClientRole::TopicCreator(Box::new(TopicCreator::new(&[new_topic(OUTPUT, OUTPUT_PARTITIONS, REPLICAS)]))),
-        );
+        create_topics(world, &[new_topic(OUTPUT, OUTPUT_PARTITIONS, REPLICAS)]);
     }
     for number in 0..rng.range(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
@@ -234,18 +210,7 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
     if processes {
         let topics = vec![OUTPUT.to_owned()];
         let begins_at = world.now;
-        add_consumer(
-            world,
-            ReaderConfig {
-                topics,
-                start: StartOffset::Earliest,
-                begins_at,
-                until,
-                is_tracked: false,
-                read_committed: true,
-                rack: None,
-            },
-        );
+        add_consumer(world, ReaderConfig { read_committed: true, ..reader(topics, begins_at, until) });
     }
 }
 
@@ -284,7 +249,7 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
     let mut maybe_create = |name: &str, configs: Vec<(&'static str, String)>| {
         let is_chosen = rng.chance(1, 2);
         let topic = NewTopic { configs, ..new_topic(name, PARTITIONS, REPLICAS) };
-        is_chosen.then(|| add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(&[topic])))));
+        is_chosen.then(|| create_topics(world, &[topic]));
         is_chosen.then(|| (name.to_owned(), PARTITIONS))
     };
     let trimmed = maybe_create(TRIMMED, Vec::new());
@@ -317,18 +282,7 @@ pub(in crate::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until
         let topics = vec![if read_committed { ACCOUNTS } else { "topic-0" }.to_owned()];
         let begins_at = world.now.plus_millis(rng.range(0, 10_000));
         let rack = Some(rack.to_owned());
-        add_consumer(
-            world,
-            ReaderConfig {
-                topics,
-                start: StartOffset::Earliest,
-                begins_at,
-                until,
-                is_tracked: false,
-                read_committed,
-                rack,
-            },
-        );
+        add_consumer(world, ReaderConfig { read_committed, rack, ..reader(topics, begins_at, until) });
     }
 }
 
@@ -367,7 +321,7 @@ pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, un
     let producers = choices.range(1, 3);
     let names: Vec<String> = (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
     let topics: Vec<NewTopic> = names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
-    add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(&topics))));
+    create_topics(world, &topics);
     for number in 0..producers {
         let interval_ms = if choices.chance(1, 4) { choices.range(300, 2_000) } else { choices.range(10, 60) };
         let topic = if number == 0 { &names[0] } else { choices.pick(&names).expect("a topic") };
@@ -388,39 +342,27 @@ pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, un
         let rng = choices.fork("producer");
         add_producer(world, load, rng);
     }
-    add_consumer(
-        world,
-        ReaderConfig {
-            topics: names.clone(),
-            start: StartOffset::Earliest,
-            begins_at: world.now,
-            until,
-            is_tracked: true,
-            read_committed: false,
-            rack: None,
-        },
-    );
+    add_consumer(world, ReaderConfig { is_tracked: true, ..reader(names.clone(), world.now, until) });
     if choices.chance(1, 3) {
         let begins_at = world.now.plus_millis(choices.range(1_000, 15_000));
         let start =
             *choices.pick(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)]).expect("a choice");
-        add_consumer(
-            world,
-            ReaderConfig {
-                topics: names,
-                start,
-                begins_at,
-                until,
-                is_tracked: false,
-                read_committed: false,
-                rack: None,
-            },
-        );
+        add_consumer(world, ReaderConfig { start, ..reader(names, begins_at, until) });
     }
 }
 
 fn new_topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic { name: name.to_owned(), partitions, replication_factor, configs: Vec::new() }
+}
+
+fn create_topics(world: &mut World, topics: &[NewTopic]) {
+    add_client(world, ClientRole::TopicCreator(Box::new(TopicCreator::new(topics))));
+}
+
+/// A reader of all records from the leaders, which does not report to the ledger.
+fn reader(topics: Vec<String>, begins_at: Instant, until: Instant) -> ReaderConfig {
+    let start = StartOffset::Earliest;
+    ReaderConfig { topics, start, begins_at, until, is_tracked: false, read_committed: false, rack: None }
 }
 
 fn add_producer(world: &mut World, load: ProducerLoad, rng: Prng) {

@@ -6,9 +6,8 @@
 //! Invariant: a plan that was written and read gives exactly the same run.
 
 use crate::sim::faults::commands::line_of;
-use crate::sim::faults::disks::SimDiskFault;
 use crate::sim::faults::links::LinkFault;
-use crate::sim::faults::{FaultPlan, SimFault, corruption};
+use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault, corruption};
 use crate::sim::run::{BROKERS, RunReport, SECONDS, SimOptions, SimRun};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::duration_argument;

@@ -67,7 +67,7 @@ impl InFlightRequest {
     /// Its data for the ring of messages.
     pub(super) fn wire_parts(&self) -> (SimClientId, BrokerId, MessageKey, RequestHeader, &Request) {
         let (api, version) = (self.request.api(), self.version);
-        let correlation_id = super::wire_capture::correlation_id(self.attempt);
+        let correlation_id = correlation_id(self.attempt);
         let header = RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
         (self.client, self.broker, self.key(), header, &self.request)
     }
@@ -569,4 +569,9 @@ fn response_round_trip(header: &RequestHeader, response: &Response) -> Response 
     let frame = codec::encode_response(header, response).expect("a handler answers what its version can carry");
     let frame = frame.to_bytes().slice(4..);
     codec::decode_response(header.api, header.version, frame).expect("what was written can be read").1
+}
+
+/// The number of a request on its connection as a correlation id. The simulation's own request numbers depend on all clients.
+pub(super) fn correlation_id(attempt: u64) -> i32 {
+    i32::try_from(attempt % 1_000_000).expect("six digits")
 }

@@ -6,7 +6,7 @@
 //!
 //! Not here: the ring buffer (`picture::messages`).
 
-use super::clients::InFlightRequest;
+use super::clients::{InFlightRequest, correlation_id};
 use super::{SimEvent, World};
 use crate::sim::clients::SimClientId;
 use kafkarium_command::{MessageCommand, values};
@@ -22,11 +22,6 @@ pub(super) fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> M
     let direction =
         if matches!(message.body, PeerBody::Response(_)) { MessageRole::Response } else { MessageRole::Request };
     MessageKey::Peer(from, to, message.correlation_id, direction)
-}
-
-/// The number of a request on its connection as a correlation id. The simulation's own request numbers depend on all clients.
-pub(super) fn correlation_id(attempt: u64) -> i32 {
-    i32::try_from(attempt % 1_000_000).expect("six digits")
 }
 
 /// The path of a message: messages on it keep their order.

@@ -1,0 +1,58 @@
+//! Adds the faults of the nemesis and of its scenarios to a running simulation and to its plan.
+
+use crate::sim::faults::{FaultPlan, SimFault};
+use crate::sim::world::{SimEvent, World};
+use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::prng::Prng;
+use kafkarium_engine::time::Instant;
+use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use std::sync::Arc;
+
+/// Adds faults to the plan and to the simulated cluster.
+pub(in crate::sim) struct FaultInjector<'a> {
+    pub rng: &'a mut Prng,
+    pub world: &'a mut World,
+    pub plan: &'a mut FaultPlan,
+    pub until: Instant,
+}
+
+impl FaultInjector<'_> {
+    /// Plans a fault so many microseconds from now, and its end so many milliseconds from now.
+    pub fn inject(&mut self, at_us: u64, fault: SimFault, back_ms: u64, remedy: SimFault) {
+        let at = round_to_microsecond(self.world.now, at_us);
+        if at >= self.until {
+            return;
+        }
+        let back = round_to_microsecond(self.world.now, back_ms * 1_000).max(at).min(self.until);
+        self.schedule(at, fault);
+        self.schedule(back, remedy);
+    }
+
+    pub fn schedule(&mut self, at: Instant, fault: SimFault) {
+        self.world.schedule(at, SimEvent::Fault(Arc::new(fault)));
+        self.plan.faults.push((at, fault));
+    }
+
+    /// The active controller, if there is one now.
+    pub fn controller(&self) -> Option<BrokerId> {
+        let is_active = |node: &crate::sim::world::SimNode| {
+            node.broker.as_ref().is_some_and(kafkarium_engine::broker::Broker::is_active_controller)
+        };
+        self.world.nodes.iter().find(|(_, node)| is_active(node)).map(|(id, _)| *id)
+    }
+
+    /// A partition as a broker knows it.
+    pub fn partition_state(&self, broker: BrokerId, partition: PartitionId) -> Option<PartitionState> {
+        self.world.nodes[&broker].broker.as_ref()?.image().partition(partition).cloned()
+    }
+
+    /// A number of milliseconds within a range.
+    pub fn random_ms(&mut self, low: u64, high: u64) -> u64 {
+        self.rng.range(low, high)
+    }
+}
+
+/// A moment of a plan: after now, in whole microseconds.
+pub(super) fn round_to_microsecond(now: Instant, after_us: u64) -> Instant {
+    Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
+}
