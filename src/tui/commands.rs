@@ -168,7 +168,7 @@ pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
 }
 
 /// Whether a lesson may have this name: a file name without a path.
-pub fn is_valid_name(name: &str) -> bool {
+pub(crate) fn is_valid_name(name: &str) -> bool {
     let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
     !name.is_empty() && !name.starts_with(['.', '-']) && name.len() <= 100 && name.chars().all(is_allowed)
 }

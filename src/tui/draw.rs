@@ -12,20 +12,19 @@
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
 //! ASCII comes last, on the finished buffer.
 
+use super::attached;
 use super::headline::{self, HeadlineLevel, Tone};
-use super::keymap;
 use super::layout::{FrameLayout, WidthClass};
-use super::model::{ClusterPane, KeyEcho, Model, PendingConfirm};
+use super::model::{ClusterPane, KeyEcho, Model};
 use super::numbers::{format_count, format_span};
 use super::overlays::{self, Overlay, toast};
-use super::pen::{Pen, StyledText, styled, styled_width, truncate_words, width};
+use super::pen::{Pen, StyledText, styled, styled_width};
 use super::screens::{FilterPrompt, Screen, error_pages, learn, records};
 use super::theme::{Background, ColorRole, Theme};
-use super::widgets::attached;
 use super::widgets::hints::HintRow;
 use super::widgets::timeline;
 use super::{glyphs, header};
-use kafkarium_observer::view::{ClockMode, ClusterView, Severity};
+use kafkarium_observer::view::{ClockMode, ClusterView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -164,7 +163,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: FrameLayout) {
     let theme = pen.theme;
     let y = frame.headline;
     let headline = headline::cluster_headline(view);
-    let why_hint = [styled("w", theme.bold(ColorRole::Focus)), styled(" why?", theme.fg(ColorRole::Dim))];
+    let why_hint = theme.key_hint("w", " why?");
     let end = frame.area.right().saturating_sub(1);
     let x = frame.area.x + u16::from(frame.width != WidthClass::Narrow);
     let chip = format!(" {} ", headline.chip);
@@ -266,40 +265,4 @@ fn draw_filter_hint(pen: &mut Pen<'_>, filter: FilterPrompt<'_>, frame: FrameLay
         styled(filter.escape_hint, theme.fg(ColorRole::Dim)),
     ];
     pen.styled_text(at, y, end.saturating_sub(at), &pieces);
-}
-
-/// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller until one returns.  u undoes it`
-pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, armed: &PendingConfirm, x: u16, until: u16, y: u16) {
-    let theme = pen.theme;
-    let line = &armed.forecast.line;
-    let verb = line.split(' ').next().unwrap_or_default();
-    let key = keymap::key_for_command(verb).unwrap_or("");
-    let (severity, text) = match &armed.forecast.consequence {
-        Some(consequence) => (consequence.severity, consequence.text.as_str()),
-        None => (Severity::Harmless, ""),
-    };
-    let (role, glyph) = overlays::palette::severity_style(severity);
-    let undo = match (&armed.forecast.undo, severity) {
-        (_, Severity::Refused) | (None, _) => String::new(),
-        (Some(_), _) => "  u undoes it".to_string(),
-    };
-    let warning = if text.is_empty() { String::new() } else { format!("{glyph} {text}") };
-    // Nothing has happened yet: the next press does it, unless it is refused.
-    let (press, to) = if severity == Severity::Refused { ("", "") } else { ("press ", " to") };
-    let act = format!("{to} {line}  ");
-    let fits = x + width(press) + width(key) + width(&act) + width(&warning) <= until;
-    let head = [
-        styled(if fits { press } else { "" }, theme.fg(ColorRole::Dim)),
-        styled(key, theme.chip(ColorRole::Focus)),
-        styled(act, theme.bold(ColorRole::Text)),
-    ];
-    let mut at = pen.styled_text(x, y, until.saturating_sub(x), &head);
-    let available = until.saturating_sub(at);
-    at = pen.text(at, y, available, &truncate_words(&warning, available), theme.fg(role));
-    if armed.branches && severity != Severity::Refused {
-        at = pen.text(at, y, until.saturating_sub(at), "  begins another line of history", theme.fg(ColorRole::Lead));
-    }
-    if at + width(&undo) <= until {
-        pen.text(at, y, until - at, &undo, theme.fg(ColorRole::Dim));
-    }
 }

@@ -56,7 +56,6 @@ pub const SINK: &str = "◂";
 pub const OPERATOR: &str = "ƒ";
 pub const REWOUND: &str = "◂";
 pub const DONE: &str = "✓";
-pub const BOTH_WAYS: &str = "⇄";
 pub const ENTER: &str = "↵";
 /// A hidden letter.
 pub const MASKED: &str = "•";
@@ -160,7 +159,7 @@ mod tests {
             SINK,
             OPERATOR,
             DONE,
-            BOTH_WAYS,
+            "⇄",
             ENTER,
             MASKED,
         ];

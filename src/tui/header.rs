@@ -7,14 +7,13 @@
 //! Invariants: the open tab has its name, and so has the tab with the lessons if there is room. Active faults are shown
 //! at every width. Drawing and clicks use the same layout ([`layout_tabs`]).
 
-use super::glyphs;
 use super::layout::{FrameLayout, WidthClass};
 use super::model::Model;
 use super::numbers::{format_count, format_time, plural};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screens::Screen;
 use super::theme::{Background, ColorRole, Theme};
-use super::widgets::attached;
+use super::{attached, glyphs};
 use kafkarium_observer::view::{ClockMode, ClusterView, LessonView, SimulationInfo};
 use ratatui::layout::Rect;
 
@@ -172,8 +171,7 @@ fn faults_chip(view: &ClusterView, theme: &Theme, has_key: bool) -> Vec<StyledTe
     let text = plural(view.faults.len() as u64, "fault");
     let mut chip = vec![styled(format!(" {text} "), theme.chip(ColorRole::Lag))];
     if has_key {
-        chip.push(styled(" u", theme.bold(ColorRole::Focus)));
-        chip.push(styled(" undo ", theme.fg(ColorRole::Dim)));
+        chip.extend(theme.key_hint(" u", " undo "));
     }
     chip.push(styled(" ", theme.fg(ColorRole::Dim)));
     chip

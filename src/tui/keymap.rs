@@ -13,6 +13,7 @@ use super::model::Model;
 use super::msg::Cmd;
 use super::screens::{Screen, ScreenSpec};
 use super::update::{self, changes, time};
+use super::widgets::hints::space_hint;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_observer::view::HostInfo;
 
@@ -64,7 +65,7 @@ pub enum Requirement {
 
 impl Requirement {
     /// Whether the host can do it.
-    pub fn is_met(self, host: &HostInfo) -> bool {
+    pub(crate) fn is_met(self, host: &HostInfo) -> bool {
         let can = host.can;
         match self {
             Requirement::Nothing => true,
@@ -126,7 +127,7 @@ pub const fn key(keys: &'static str, help: &'static str, action: KeyAction) -> K
 }
 
 /// Describes keys that another row binds.
-pub const fn help_only(keys: &'static str, help: &'static str) -> KeyBinding {
+pub(crate) const fn help_only(keys: &'static str, help: &'static str) -> KeyBinding {
     KeyBinding {
         keys,
         help,
@@ -143,8 +144,13 @@ pub const fn help_only(keys: &'static str, help: &'static str) -> KeyBinding {
 }
 
 /// A shared key in the hint row of a screen that has no help text for it.
-pub const fn hint_only(keys: &'static str, position: u8, label: fn(&Model) -> &'static str) -> KeyBinding {
+pub(crate) const fn hint_only(keys: &'static str, position: u8, label: fn(&Model) -> &'static str) -> KeyBinding {
     help_only(keys, "").hint(position, keys, label)
+}
+
+/// Space in the hint row, with its effect on the clock.
+pub(crate) const fn pause_hint_at(position: u8) -> KeyBinding {
+    hint_only("Space", position, |model| space_hint(&model.view)).needs(Requirement::Pause)
 }
 
 impl KeyBinding {
@@ -164,22 +170,22 @@ impl KeyBinding {
     }
 
     /// Marks the binding as rejected while the past is shown.
-    pub const fn present_only(self) -> KeyBinding {
+    pub(crate) const fn present_only(self) -> KeyBinding {
         KeyBinding { is_present_only: true, ..self }
     }
 
     /// Replaces a shared key.
-    pub const fn overriding(self) -> KeyBinding {
+    pub(crate) const fn overriding(self) -> KeyBinding {
         KeyBinding { overrides_shared: true, ..self }
     }
 
     /// A variant of the same key that does less; another row describes it.
-    pub const fn unlisted(self, action: KeyAction) -> KeyBinding {
+    pub(crate) const fn unlisted(self, action: KeyAction) -> KeyBinding {
         KeyBinding { group: KeyGroup::Unlisted, action: Some(action), commands: &[], ..self }
     }
 
     /// Handled by the screen itself.
-    pub const fn screen_handled(self) -> KeyBinding {
+    pub(crate) const fn screen_handled(self) -> KeyBinding {
         KeyBinding { is_screen_handled: true, ..self }
     }
 
@@ -192,7 +198,7 @@ impl KeyBinding {
     }
 
     /// Whether the row has a key of this name.
-    pub fn has_key(&self, name: &str) -> bool {
+    pub(crate) fn has_key(&self, name: &str) -> bool {
         self.keys.split(' ').any(|keys| keys == name)
     }
 }
@@ -298,40 +304,40 @@ const MOVES: [(&str, ListMove); 8] = [
 pub const KILL: KeyBinding =
     key("K", "kill −9", changes::kill).needs(Requirement::Faults).runs(&["kill"]).present_only();
 /// Restarts it, or starts it.
-pub const RESTART: KeyBinding = key("R", "restart, or start", changes::restart)
+pub(crate) const RESTART: KeyBinding = key("R", "restart, or start", changes::restart)
     .needs(Requirement::Faults)
     .runs(&["restart", "start"])
     .present_only();
 /// Suspends or resumes it.
-pub const SUSPEND: KeyBinding = key("S", "suspend, resume", changes::suspend)
+pub(crate) const SUSPEND: KeyBinding = key("S", "suspend, resume", changes::suspend)
     .needs(Requirement::Faults)
     .runs(&["suspend", "resume"])
     .present_only();
 /// Cuts its power.
-pub const POWER_LOSS: KeyBinding =
+pub(crate) const POWER_LOSS: KeyBinding =
     key("O", "power loss", changes::power_loss).needs(Requirement::Faults).runs(&["powerloss"]).present_only();
 /// Asks which of its links to cut.
-pub const CUT: KeyBinding = key("X", "cut a link, both ways", changes::open_cut_menu)
+pub(crate) const CUT: KeyBinding = key("X", "cut a link, both ways", changes::open_cut_menu)
     .needs(Requirement::Faults)
     .runs(&["link cut"])
     .present_only();
 /// Opens the form of a record.
-pub const PRODUCE: KeyBinding =
+pub(crate) const PRODUCE: KeyBinding =
     key("p", "produce", update::open_produce_form).needs(Requirement::Change).runs(&["produce"]).present_only();
 /// Opens the form of a consumer.
-pub const CONSUME: KeyBinding =
+pub(crate) const CONSUME: KeyBinding =
     key("c", "consume", update::open_consume_form).needs(Requirement::Cluster).runs(&["consume"]).present_only();
 /// Opens the form of a topic.
-pub const NEW_TOPIC: KeyBinding =
+pub(crate) const NEW_TOPIC: KeyBinding =
     key("n", "new topic", update::open_topic_form).needs(Requirement::Change).runs(&["topic create"]).present_only();
 /// Deletes the topic of the selected partition.
-pub const DELETE_TOPIC: KeyBinding = key("D", "delete the topic", changes::delete_topic)
+pub(crate) const DELETE_TOPIC: KeyBinding = key("D", "delete the topic", changes::delete_topic)
     .needs(Requirement::Change)
     .runs(&["topic delete"])
     .present_only();
 
 /// The name of a key press in the tables; `None`: no table has it.
-pub fn key_name(event: &KeyEvent) -> Option<String> {
+pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {
     let has = |modifier| event.modifiers.contains(modifier);
     if has(KeyModifiers::ALT) {
         return None;
@@ -368,23 +374,23 @@ pub fn key_name(event: &KeyEvent) -> Option<String> {
 }
 
 /// The row that binds a key on a screen: its own before the shared ones.
-pub fn find_binding(parts: &ScreenSpec, name: &str) -> Option<&'static KeyBinding> {
+pub(crate) fn find_binding(parts: &ScreenSpec, name: &str) -> Option<&'static KeyBinding> {
     parts.keys.0.iter().chain(KEYMAP).find(|row| row.action.is_some() && row.has_key(name))
 }
 
 /// How a key moves the selection.
-pub fn movement(name: &str) -> Option<ListMove> {
+pub(crate) fn movement(name: &str) -> Option<ListMove> {
     MOVES.into_iter().find(|(keys, _)| keys.split(' ').any(|key| key == name)).map(|(_, to)| to)
 }
 
 /// The name of a key on a screen, and its help text.
-pub fn key_help(parts: &ScreenSpec, name: &str) -> Option<(&'static str, &'static str)> {
+pub(crate) fn key_help(parts: &ScreenSpec, name: &str) -> Option<(&'static str, &'static str)> {
     let row = parts.keys.0.iter().chain(KEYMAP).find(|row| !row.help.is_empty() && row.has_key(name))?;
     Some((row.keys.split(' ').find(|keys| *keys == name)?, row.help))
 }
 
 /// The key for a command. The palette shows it, so that users learn the shortcut.
-pub fn key_for_command(name: &str) -> Option<&'static str> {
+pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
     let own = Screen::ALL.iter().flat_map(|screen| screen.parts().keys.0);
     KEYMAP.iter().chain(own).find(|row| row.commands.contains(&name)).map(|row| row.keys)
 }

@@ -7,7 +7,6 @@
 //! header │ (blank) │ headline │ (ledger) │ heads, table, legend │ timeline │ hints
 //! ```
 
-use crate::widgets::logbar::BarShape;
 use kafkarium_observer::view::{BrokerCard, BrokerId, BrokerState, PartitionRow};
 use ratatui::layout::Rect;
 
@@ -386,6 +385,19 @@ pub fn table_lines(first: usize, total: usize, attention: usize, height: u16, he
         lines.push(TableLine::More(hidden));
     }
     lines
+}
+
+/// How a cell of the matrix is laid out, by the width of the terminal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct BarShape {
+    /// Cells of the bar.
+    pub bar: u16,
+    /// A column between glyph and bar.
+    pub gap: u16,
+    /// All cells, with the number.
+    pub width: u16,
+    /// `leader` in full, or `lead`.
+    pub long_labels: bool,
 }
 
 #[cfg(test)]

@@ -10,16 +10,17 @@
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
+mod attached;
 pub mod commands;
 pub mod draw;
 pub mod driver;
-pub mod glyphs;
-pub mod header;
+mod glyphs;
+mod header;
 pub mod headline;
 pub mod input;
 pub mod keymap;
-pub mod layout;
-pub mod list;
+mod layout;
+mod list;
 pub mod model;
 pub mod msg;
 pub mod numbers;
@@ -28,9 +29,10 @@ pub mod pen;
 pub mod plain;
 pub mod screens;
 pub mod screenshot;
-pub mod search;
+mod search;
 #[cfg(not(target_family = "wasm"))]
 pub mod terminal;
+pub mod text_input;
 pub mod theme;
 pub mod update;
 pub mod widgets;

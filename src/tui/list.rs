@@ -3,7 +3,7 @@
 //! Invariants: the selection is the name of an item, so it stays with its item when rows change. The selected row is
 //! visible. A window knows only the names of its own rows; beyond it, the next view has them.
 
-use super::overlays::{edit_input, insert_text};
+use super::text_input::{edit_input, insert_text};
 use crate::input::{KeyCode, KeyEvent};
 use tui_input::Input;
 

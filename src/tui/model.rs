@@ -22,7 +22,7 @@ pub use super::screens::Screen;
 pub use super::screens::cluster::ClusterPane;
 
 /// The state of the console.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Model {
     /// The latest view of the cluster.
     pub view: Arc<ClusterView>,
@@ -122,43 +122,7 @@ pub struct PendingConfirm {
 impl Model {
     /// The state at the start.
     pub fn new(theme: Theme, commands: Arc<[CommandDoc]>, area: Rect) -> Model {
-        Model {
-            view: Arc::new(ClusterView::default()),
-            commands,
-            area,
-            now_ms: 0,
-            theme,
-            depth: theme.depth,
-            mouse: true,
-            legend: true,
-            screen: Screen::Cluster,
-            partition: Default::default(),
-            groups: Default::default(),
-            topics: Default::default(),
-            quorum: Default::default(),
-            wire: Default::default(),
-            messages: None,
-            query: None,
-            faults: Default::default(),
-            pipelines: Default::default(),
-            learn: Default::default(),
-            access: Default::default(),
-            cluster: Default::default(),
-            overlays: Vec::new(),
-            toasts: Vec::new(),
-            history: Vec::new(),
-            pending_confirm: None,
-            pending_change: None,
-            last_event: None,
-            past: None,
-            marks: Vec::new(),
-            screenshots: (0, 0),
-            rewound_from: Vec::new(),
-            is_presenting: false,
-            echo: None,
-            last_click: None,
-            dragged: None,
-        }
+        Model { commands, area, theme, depth: theme.depth, mouse: true, legend: true, ..Model::default() }
     }
 
     /// The frame, or `None` where the terminal is too small.
@@ -167,7 +131,7 @@ impl Model {
     }
 
     /// The frame for a view. A ledger has a row even at 80 × 24, but not in a lesson, which needs the rows for its text.
-    pub fn frame_for(&self, area: Rect, view: &ClusterView) -> Option<FrameLayout> {
+    pub(crate) fn frame_for(&self, area: Rect, view: &ClusterView) -> Option<FrameLayout> {
         let frame = FrameLayout::new(area, self.timeline_share())?;
         let is_lesson = view.lesson.is_some() && self.screen == Screen::Learn;
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
@@ -185,7 +149,7 @@ impl Model {
     }
 
     /// The screen that is drawn: in a lesson the one that it describes.
-    pub fn displayed_screen(&self) -> Screen {
+    pub(crate) fn displayed_screen(&self) -> Screen {
         match &self.view.lesson {
             Some(lesson) if self.screen == Screen::Learn => learn::screen_for_focus(&lesson.focus),
             _ => self.screen,
@@ -193,7 +157,7 @@ impl Model {
     }
 
     /// The frame of [`Model::displayed_screen`].
-    pub fn displayed_frame(&self) -> Option<FrameLayout> {
+    pub(crate) fn displayed_frame(&self) -> Option<FrameLayout> {
         let frame = self.frame()?;
         match &self.view.lesson {
             // As wide as the terminal; the height depends on the text.
@@ -204,7 +168,7 @@ impl Model {
     }
 
     /// The rows that the screen leaves for the timeline.
-    pub fn timeline_share(&self) -> TimelineShare {
+    pub(crate) fn timeline_share(&self) -> TimelineShare {
         if self.cluster.dense { TimelineShare::Least } else { self.screen.parts().share }
     }
 
@@ -256,18 +220,18 @@ impl Model {
     }
 
     /// The records, if they are on the screen.
-    pub fn shown_messages(&self) -> Option<&RecordsScreen> {
+    pub(crate) fn shown_messages(&self) -> Option<&RecordsScreen> {
         self.messages.as_ref().filter(|_| self.screen == Screen::Topics && self.query.is_none())
     }
 
     /// The selected partition's row, if it is in the window.
-    pub fn selected_row(&self) -> Option<&PartitionRow> {
+    pub(crate) fn selected_row(&self) -> Option<&PartitionRow> {
         let name = self.cluster.list.selected.as_ref()?;
         self.view.rows.rows.iter().find(|row| row.name == *name)
     }
 
     /// Whether the page for an empty cluster is shown.
-    pub fn is_cluster_empty(&self) -> bool {
+    pub(crate) fn is_cluster_empty(&self) -> bool {
         self.screen == Screen::Cluster
             && self.view.health.no_topics
             && self.view.rows.total == 0
@@ -276,7 +240,7 @@ impl Model {
 
     /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
     /// down, the headline also explains the under-replicated partitions.
-    pub fn explain_subject(&self) -> ExplainSubject {
+    pub(crate) fn explain_subject(&self) -> ExplainSubject {
         use kafkarium_observer::view::PartitionSeverity::{Healthy, MissingCopy};
         let is_down = self.view.health.last_outage.as_ref().is_some_and(|death| death.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
@@ -315,7 +279,7 @@ impl Model {
     }
 
     /// Moves the window so that the selection is visible.
-    pub fn keep_selection_in_view(&mut self) {
+    pub(crate) fn keep_selection_in_view(&mut self) {
         let Some(frame) = self.frame() else { return };
         let view = Arc::clone(&self.view);
         let layout = cluster::layout(self, &view, frame);

@@ -60,7 +60,7 @@ pub enum Msg {
 }
 
 /// The most topics in the response to [`Cmd::RequestTopics`].
-pub const TOPICS_MAX: usize = 200;
+pub(crate) const TOPICS_MAX: usize = 200;
 
 /// The effect of a line, and how to undo it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -165,12 +165,12 @@ impl DialogOutcome {
     }
 
     /// The dialog stays and requests something.
-    pub fn stay_with(cmd: Cmd) -> DialogOutcome {
+    pub(crate) fn stay_with(cmd: Cmd) -> DialogOutcome {
         DialogOutcome { close: false, cmds: vec![cmd] }
     }
 
     /// The dialog closes and requests something.
-    pub fn close_with(cmd: Cmd) -> DialogOutcome {
+    pub(crate) fn close_with(cmd: Cmd) -> DialogOutcome {
         DialogOutcome { close: true, cmds: vec![cmd] }
     }
 }

@@ -9,13 +9,13 @@ use kafkarium_observer::observation::format_time_range;
 use kafkarium_observer::view::{ClusterView, TimelineEvent};
 
 /// An unknown value.
-pub const UNKNOWN: &str = "–";
+pub(crate) const UNKNOWN: &str = "–";
 
 /// The placeholder for a value that was requested and has not arrived.
-pub const LOADING: &str = "…";
+pub(crate) const LOADING: &str = "…";
 
 /// An offset in full: `12,840`.
-pub fn format_offset(value: i64) -> String {
+pub(crate) fn format_offset(value: i64) -> String {
     let digits = value.unsigned_abs().to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3 + 3);
     if value < 0 {
@@ -36,17 +36,17 @@ pub fn format_count(value: u64) -> String {
 }
 
 /// A lag in a narrow column: `412`, `3.1k`.
-pub fn format_lag(value: u64) -> String {
+pub(crate) fn format_lag(value: u64) -> String {
     if value < 1_000 { value.to_string() } else { format_scaled(value, ["k", "M", "G", "T"]) }
 }
 
 /// Bytes: `610 MB`.
-pub fn format_bytes(value: u64) -> String {
+pub(crate) fn format_bytes(value: u64) -> String {
     if value < 1_000 { format!("{value} B") } else { format_scaled(value, [" kB", " MB", " GB", " TB"]) }
 }
 
 /// Bytes without a word, for narrow places: `0.9M`.
-pub fn format_bytes_narrow(value: u64) -> String {
+pub(crate) fn format_bytes_narrow(value: u64) -> String {
     match value {
         0 => "0".to_string(),
         1..100_000 => format_scaled(value.max(100), ["k", "M", "G", "T"]),
@@ -72,7 +72,7 @@ fn format_scaled(value: u64, units: [&str; 4]) -> String {
 }
 
 /// A time span: `0 ms`, `312 ms`, `2.1 s`, `4 m 12 s`, `3 h 5 m`.
-pub fn format_span(ms: u64) -> String {
+pub(crate) fn format_span(ms: u64) -> String {
     match ms {
         0..1_000 => format!("{ms} ms"),
         1_000..60_000 => format!("{}.{} s", ms / 1_000, ms % 1_000 / 100),
@@ -82,7 +82,7 @@ pub fn format_span(ms: u64) -> String {
 }
 
 /// A span with days: `7 d`, `1 h 30 m`, `250 ms`.
-pub fn format_long_span(ms: u64) -> String {
+pub(crate) fn format_long_span(ms: u64) -> String {
     const DAY_MS: u64 = 86_400_000;
     if ms >= DAY_MS && ms.is_multiple_of(DAY_MS) {
         format!("{} d", ms / DAY_MS)
@@ -94,7 +94,7 @@ pub fn format_long_span(ms: u64) -> String {
 }
 
 /// A round span, for windows and ticks: `10 s`, `60 s`, `2.5 s`, `5 min`.
-pub fn format_round_span(ms: u64) -> String {
+pub(crate) fn format_round_span(ms: u64) -> String {
     match ms {
         120_000.. if ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),
         _ if ms.is_multiple_of(1_000) => format!("{} s", ms / 1_000),
@@ -103,7 +103,7 @@ pub fn format_round_span(ms: u64) -> String {
 }
 
 /// A time of day: `12:04:31.520`, with `decimals` digits (0 to 3) after the second.
-pub fn format_clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
+pub(crate) fn format_clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String {
     let local = (wall_ms + i64::from(utc_offset_s) * 1_000).rem_euclid(86_400_000);
     let (seconds, ms) = (local / 1_000, local % 1_000);
     let mut text = format!("{:02}:{:02}:{:02}", seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -115,12 +115,12 @@ pub fn format_clock(wall_ms: i64, utc_offset_s: i32, decimals: usize) -> String 
 }
 
 /// `1 partition`, `3 partitions`.
-pub fn plural(count: u64, one: &str) -> String {
+pub(crate) fn plural(count: u64, one: &str) -> String {
     if count == 1 { format!("1 {one}") } else { format!("{} {one}s", self::format_count(count)) }
 }
 
 /// A cluster time for the user: a time of day, or in a simulated cluster the time since its start.
-pub fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
+pub(crate) fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
     if view.host.world.is_some() {
         let thousandths = format!("{:03}", at_ms % 1_000);
         return match decimals {
@@ -134,7 +134,7 @@ pub fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
 }
 
 /// The time of an event, or the two observations from outside between which it happened.
-pub fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> String {
+pub(crate) fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> String {
     let Some(since_ms) = event.since_ms else { return format_time(view, event.at_ms, 1) };
     let second = |at_ms: u64| {
         let ago = i64::try_from(view.at_ms).unwrap_or(i64::MAX) - i64::try_from(at_ms).unwrap_or(i64::MAX);

@@ -4,7 +4,7 @@
 //!
 //! Not here: layout.
 
-use super::glyphs::ENTER;
+use super::glyphs::{ENTER, SELECTED};
 use super::numbers::format_count;
 use super::theme::{Background, ColorRole, Theme};
 use ratatui::buffer::Buffer;
@@ -32,17 +32,17 @@ pub fn width(text: &str) -> u16 {
 }
 
 /// The width of pieces side by side.
-pub fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
+pub(crate) fn styled_width(pieces: &[StyledText<'_>]) -> u16 {
     pieces.iter().fold(0, |sum: u16, (text, _)| sum.saturating_add(width(text)))
 }
 
 /// `text` in at most `cells` cells, cut in the middle with `…`.
-pub fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
+pub(crate) fn truncate_middle(text: &str, cells: u16) -> Cow<'_, str> {
     truncate_to(text, cells, cells.saturating_sub(1) / 3)
 }
 
 /// A partition's name, cut like a text, but with more of its end: topics often have the same prefix.
-pub fn truncate_name(name: &str, cells: u16) -> Cow<'_, str> {
+pub(crate) fn truncate_name(name: &str, cells: u16) -> Cow<'_, str> {
     truncate_to(name, cells, cells.saturating_sub(1) * 2 / 3)
 }
 
@@ -70,7 +70,7 @@ fn bytes_within(characters: impl Iterator<Item = char>, cells: u16) -> usize {
 }
 
 /// The beginning of a sentence: as many words as fit.
-pub fn truncate_words(text: &str, cells: u16) -> Cow<'_, str> {
+pub(crate) fn truncate_words(text: &str, cells: u16) -> Cow<'_, str> {
     if width(text) <= cells {
         return text.into();
     }
@@ -79,7 +79,7 @@ pub fn truncate_words(text: &str, cells: u16) -> Cow<'_, str> {
 }
 
 /// Breaks `text` into parts of at most `cells` cells, with all blanks: after the last blank that fits, or within a longer word.
-pub fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
+pub(crate) fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
     let (mut parts, mut begin, mut used) = (Vec::new(), 0, 0);
     // After the last blank of the part, and the cells up to there.
     let mut blank = None;
@@ -100,7 +100,7 @@ pub fn split_to_width(text: &str, cells: u16) -> Vec<&str> {
 }
 
 /// `text` broken into lines of at most `cells` cells at spaces; a word that is too long is broken too.
-pub fn wrap(text: &str, cells: u16) -> Vec<String> {
+pub(crate) fn wrap(text: &str, cells: u16) -> Vec<String> {
     let available = usize::from(cells.max(1));
     let mut lines = Vec::new();
     for paragraph in text.split('\n') {
@@ -129,6 +129,17 @@ pub fn wrap(text: &str, cells: u16) -> Vec<String> {
     lines
 }
 
+impl Theme {
+    /// A key and its effect, as hints show them.
+    pub(crate) fn key_hint<'t>(
+        &self,
+        key: impl Into<Cow<'t, str>>,
+        label: impl Into<Cow<'t, str>>,
+    ) -> [StyledText<'t>; 2] {
+        [styled(key, self.bold(ColorRole::Focus)), styled(label, self.fg(ColorRole::Dim))]
+    }
+}
+
 impl Pen<'_> {
     /// The text for this terminal: ASCII has no character for the key ↵.
     fn for_terminal<'t>(&self, text: &'t str) -> Cow<'t, str> {
@@ -154,7 +165,7 @@ impl Pen<'_> {
     }
 
     /// Writes pieces side by side, cut to `cells` cells in all. Returns the column after them.
-    pub fn styled_text(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
+    pub(crate) fn styled_text(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
         let end = x.saturating_add(cells);
         let mut at = x;
         for (text, style) in pieces {
@@ -164,14 +175,14 @@ impl Pen<'_> {
     }
 
     /// Writes `text` so that it ends before column `end`, not starting before `start`. Returns where it began.
-    pub fn text_right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn text_right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
         let at = end.saturating_sub(width(text)).max(start);
         self.text(at, y, end.saturating_sub(at), text, style);
         at
     }
 
     /// Writes pieces so that they end before column `end`; nothing if they do not fit after `start`.
-    pub fn styled_text_right(&mut self, start: u16, end: u16, y: u16, pieces: &[StyledText<'_>]) -> u16 {
+    pub(crate) fn styled_text_right(&mut self, start: u16, end: u16, y: u16, pieces: &[StyledText<'_>]) -> u16 {
         let cells = self.styled_width(pieces);
         let at = end.saturating_sub(cells);
         if at < start || cells > end {
@@ -182,7 +193,7 @@ impl Pen<'_> {
     }
 
     /// `… 14 more`: the last row of a list that continues below. Nothing if it does not.
-    pub fn more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
+    pub(crate) fn more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
         if below > 0 {
             let text = format!("… {} more", format_count(below as u64));
             self.text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
@@ -190,9 +201,31 @@ impl Pen<'_> {
     }
 
     /// Writes pieces in the middle of an area's width.
-    pub fn centred(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
+    pub(crate) fn centred(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
         let cells = styled_width(pieces).min(area.width);
         self.styled_text(area.x + (area.width - cells) / 2, y, cells, pieces);
+    }
+
+    /// Writes lines in the middle of an area, with a blank row between them.
+    pub(crate) fn centred_lines(&mut self, area: Rect, lines: [(&str, Style); 3]) {
+        for ((text, style), y) in lines.into_iter().zip((area.y + area.height.saturating_sub(5) / 2..).step_by(2)) {
+            self.text(area.x + area.width.saturating_sub(width(text)) / 2, y, area.width, text, style);
+        }
+    }
+
+    /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the row after it.
+    pub fn paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
+        for line in wrap(text, area.width).iter().take(area.bottom().saturating_sub(y).into()) {
+            self.text(area.x, y, area.width, line, style);
+            y += 1;
+        }
+        y
+    }
+
+    /// Highlights row `y` of a list, with the mark of the selection in column `x`.
+    pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, ground: Background) {
+        self.set_background(Rect { y, height: 1, ..list }, ground);
+        self.text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
     }
 
     /// Repeats a glyph over `cells` cells.
@@ -205,7 +238,7 @@ impl Pen<'_> {
     }
 
     /// Sets the background of an area, and keeps its text.
-    pub fn set_background(&mut self, area: Rect, ground: Background) {
+    pub(crate) fn set_background(&mut self, area: Rect, ground: Background) {
         let style = self.theme.bg(ground);
         self.buffer.set_style(area.intersection(self.buffer.area), style);
     }
@@ -224,7 +257,7 @@ impl Pen<'_> {
 
     /// Draws a border with rounded corners around `area`, with a title at the left and details at the right. The
     /// details are left out when both do not fit. Returns the inside.
-    pub fn draw_border(
+    pub(crate) fn draw_border(
         &mut self,
         area: Rect,
         border: Style,
@@ -271,8 +304,28 @@ impl Pen<'_> {
         inside
     }
 
+    /// Draws a border whose colour shows whether the pane gets the keys. Returns the inside, one column away from the border.
+    pub(crate) fn draw_pane(&mut self, area: Rect, title: &str, details: &[StyledText<'_>], is_focused: bool) -> Rect {
+        let (line, name) =
+            if is_focused { (ColorRole::Focus, ColorRole::Focus) } else { (ColorRole::Line, ColorRole::Text) };
+        let inside =
+            self.draw_border(area, self.theme.fg(line), false, &[styled(title, self.theme.bold(name))], details);
+        Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside }
+    }
+
+    /// Draws a rule with a bold title in row `y` of an area.
+    pub(crate) fn draw_heading<'t>(
+        &mut self,
+        area: Rect,
+        y: u16,
+        title: impl Into<Cow<'t, str>>,
+        details: &[StyledText<'_>],
+    ) {
+        self.draw_rule(area.x, area.right(), y, &[styled(title, self.theme.bold(ColorRole::Text))], details);
+    }
+
     /// Draws `Title ──────── details` from column `x` to `end`.
-    pub fn draw_rule(&mut self, x: u16, end: u16, y: u16, title: &[StyledText<'_>], details: &[StyledText<'_>]) {
+    pub(crate) fn draw_rule(&mut self, x: u16, end: u16, y: u16, title: &[StyledText<'_>], details: &[StyledText<'_>]) {
         let style = self.theme.fg(ColorRole::Line);
         let mut from = self.styled_text(x, y, end.saturating_sub(x), title);
         if from > x {
@@ -282,6 +335,11 @@ impl Pen<'_> {
         let until = if details_at < end { details_at.saturating_sub(1) } else { end };
         self.repeat(from, y, until.saturating_sub(from), "─", style);
     }
+}
+
+/// Text on one line: control characters would move the terminal's cursor.
+pub(crate) fn to_single_line(text: &str) -> String {
+    text.chars().take(400).map(|character| if character.is_control() { ' ' } else { character }).collect()
 }
 
 #[cfg(test)]

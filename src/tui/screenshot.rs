@@ -14,7 +14,7 @@ use std::fmt::Write;
 const CELL_SIZE: (u32, u32) = (9, 19);
 
 /// The buffer in the format that the name of the file has.
-pub fn render_by_extension(buffer: &Buffer, file_name: &str) -> String {
+pub(crate) fn render_by_extension(buffer: &Buffer, file_name: &str) -> String {
     match file_name.rsplit_once('.').map(|(_, ending)| ending) {
         Some("svg") => to_svg(buffer),
         Some("ans") => to_ansi(buffer),
@@ -34,7 +34,7 @@ pub fn to_text(buffer: &Buffer) -> String {
 }
 
 /// Text with the escape sequences of its colours and attributes.
-pub fn to_ansi(buffer: &Buffer) -> String {
+pub(crate) fn to_ansi(buffer: &Buffer) -> String {
     let mut out = String::new();
     for row in buffer.area.rows() {
         let mut last = None;

@@ -44,7 +44,7 @@ pub enum ColorRole {
 
 impl ColorRole {
     /// The same role at half strength: for healthy rows, and for the log above the high watermark.
-    pub fn dimmed(self) -> ColorRole {
+    pub(crate) fn dimmed(self) -> ColorRole {
         match self {
             ColorRole::Lead => ColorRole::LeadLow,
             ColorRole::Sync => ColorRole::SyncLow,
@@ -67,9 +67,10 @@ pub enum Background {
 }
 
 /// The theme that the user chose.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum ThemeName {
     /// For dark rooms; the default unless the terminal reports a light background.
+    #[default]
     Dark,
     /// For light terminals and projectors.
     Light,
@@ -99,9 +100,10 @@ impl ThemeName {
 }
 
 /// How many colours the terminal has.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum ColorDepth {
     /// 24 bits.
+    #[default]
     TrueColor,
     /// The cube of 256.
     Ansi256,
@@ -110,7 +112,7 @@ pub enum ColorDepth {
 }
 
 /// The colours and attributes in use. Cheap to copy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Theme {
     pub name: ThemeName,
     /// The colours of the finished buffer.
@@ -289,7 +291,7 @@ impl Theme {
     }
 
     /// Bold text in a role.
-    pub fn bold(&self, role: ColorRole) -> Style {
+    pub(crate) fn bold(&self, role: ColorRole) -> Style {
         self.fg(role).add_modifier(Modifier::BOLD)
     }
 
@@ -325,7 +327,7 @@ impl Theme {
     }
 
     /// Greys out everything behind a dialog.
-    pub fn grey_out(&self, buffer: &mut Buffer, area: ratatui::layout::Rect) {
+    pub(crate) fn grey_out(&self, buffer: &mut Buffer, area: ratatui::layout::Rect) {
         let ground = self.bg(Background::Canvas);
         let style = match self.palette() {
             Some(palette) => ground.fg(rgb(palette.greyed_out)),
@@ -341,7 +343,7 @@ impl Theme {
     }
 
     /// Reduces the colours of the finished buffer to those of the terminal. Comes last, with the ASCII table.
-    pub fn reduce_colors(&self, buffer: &mut Buffer) {
+    pub(crate) fn reduce_colors(&self, buffer: &mut Buffer) {
         let reduce: fn(Color) -> Color = match (self.depth, self.name) {
             (ColorDepth::TrueColor, _) | (_, ThemeName::Mono) => return,
             (ColorDepth::Ansi256, _) => to_ansi256,

@@ -72,7 +72,7 @@ impl Headline {
     }
 
     /// The longest variant that fits in `cells`, or else the shortest.
-    pub fn longest_fitting(&self, cells: u16) -> &Sentence {
+    pub(crate) fn longest_fitting(&self, cells: u16) -> &Sentence {
         let fits = |sentence: &&Sentence| {
             sentence.iter().map(|(_, text)| super::pen::width(text)).fold(0, u16::saturating_add) <= cells
         };

@@ -1,10 +1,11 @@
 //! The question before an irreversible action, and the page with the output of a command.
 
-use super::{draw_dialog, edit_input, insert_text};
+use super::draw_dialog;
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, DialogOutcome};
 use crate::pen::{Pen, split_to_width, styled, width, wrap};
+use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::RequestPreview;
 use ratatui::layout::Rect;

@@ -3,7 +3,7 @@
 //! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` shows the
 //! effect. The key of an action runs it at once.
 
-use super::{draw_dialog, move_selection};
+use super::{draw_dialog, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
@@ -69,11 +69,7 @@ impl ActionMenu {
     }
 
     pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
-        let key = match key.code {
-            KeyCode::Char('j') => KeyEvent::new(KeyCode::Down, key.modifiers),
-            KeyCode::Char('k') => KeyEvent::new(KeyCode::Up, key.modifiers),
-            _ => *key,
-        };
+        let key = letters_as_arrows(key);
         match key.code {
             KeyCode::Esc => DialogOutcome::close(),
             KeyCode::Enter => match self.items.get(self.list.index) {
@@ -119,8 +115,7 @@ impl ActionMenu {
         let mut y = inside.y;
         for (index, item) in self.items.iter().enumerate().skip(shown.first).take(shown.count) {
             if index == self.list.index {
-                pen.set_background(Rect { y, height: 1, ..inside }, Background::Selection);
-                pen.text(inside.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+                pen.draw_selection(inside, inside.x, y, Background::Selection);
             }
             pen.text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
             pen.text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));

@@ -3,17 +3,16 @@
 //! Invariants: the top dialog gets all keys. `Esc` closes it and changes nothing. A dialog greys out the body, but not
 //! the header and the hints. Its last row has its own keys.
 
-mod access_form;
-pub mod confirm;
-pub mod explain;
-pub mod fault_form;
+pub(crate) mod confirm;
+pub(crate) mod explain;
+pub(crate) mod fault_form;
 mod fields;
-pub mod form;
+pub(crate) mod form;
 pub mod help;
 mod masking;
-pub mod menu;
-pub mod palette;
-pub mod tail;
+pub(crate) mod menu;
+pub(crate) mod palette;
+pub(crate) mod tail;
 pub mod toast;
 
 use super::list::{ListMove, ListState};
@@ -21,10 +20,10 @@ use super::model::Model;
 use super::msg::DialogOutcome;
 use super::pen::{Pen, StyledText, styled};
 use super::theme::{Background, ColorRole, Theme};
-use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use crate::input::{KeyCode, KeyEvent};
 use kafkarium_observer::view::{ClusterView, ExplainSubject};
 use ratatui::layout::Rect;
-use tui_input::{Input, InputRequest};
+use tui_input::Input;
 
 /// The screen around a dialog when it gets a key: the scroll range of a text depends on it.
 #[derive(Debug, Clone, Copy)]
@@ -69,7 +68,7 @@ pub enum Overlay {
 
 impl Overlay {
     /// A key for this dialog.
-    pub fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
         match self {
             Overlay::Palette(palette) => palette.on_key(key),
             Overlay::Help(help) => help.on_key(key, context),
@@ -83,7 +82,7 @@ impl Overlay {
         }
     }
 
-    pub fn on_paste(&mut self, text: &str) -> DialogOutcome {
+    pub(crate) fn on_paste(&mut self, text: &str) -> DialogOutcome {
         let line = one_line(text);
         match self {
             Overlay::Palette(palette) => palette.on_paste(&line),
@@ -115,7 +114,7 @@ impl Overlay {
 
 /// A dialog of about `width` × `height` in the middle of `area`, emptied, framed, with its keys in the last row.
 /// Returns the inside above the keys, one column away from the border.
-pub fn draw_dialog(
+pub(crate) fn draw_dialog(
     pen: &mut Pen<'_>,
     area: Rect,
     width: u16,
@@ -135,8 +134,7 @@ pub fn draw_dialog(
     }
     let mut pieces: Vec<StyledText<'_>> = Vec::new();
     for (key, label) in keys {
-        pieces.push(styled(*key, theme.bold(ColorRole::Focus)));
-        pieces.push(styled(format!(" {label}   "), theme.fg(ColorRole::Dim)));
+        pieces.extend(theme.key_hint(*key, format!(" {label}   ")));
     }
     pen.styled_text(inside.x, inside.bottom() - 1, inside.width, &pieces);
     Rect { height: inside.height - 1, ..inside }
@@ -157,7 +155,7 @@ fn one_line(text: &str) -> String {
 const LINE_END: char = '¶';
 
 /// Draws a one-line text field with its cursor. Returns the column after the field.
-pub fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
+pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, focused: bool) -> u16 {
     let theme = pen.theme;
     // The shown text is as long as the real one, so that the cursor is at its place.
     let printable = |character: char| match character {
@@ -191,66 +189,24 @@ pub fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &Input, 
     x + cells
 }
 
-/// The most characters in a text field: each key costs time in proportion.
-pub const INPUT_CHARS_MAX: usize = 8_192;
-
-/// The edit of a key in a text field. These are the keys of tui-input's back end for crossterm, which needs a terminal.
-fn edit_request(key: &KeyEvent) -> Option<InputRequest> {
-    use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
-    use KeyModifiers as Held;
-    Some(match (key.code, key.modifiers) {
-        (Backspace, Held::NONE) | (Char('h'), Held::CONTROL) => InputRequest::DeletePrevChar,
-        (Delete, Held::NONE) => InputRequest::DeleteNextChar,
-        (Left, Held::NONE) | (Char('b'), Held::CONTROL) => InputRequest::GoToPrevChar,
-        (Left, Held::CONTROL) | (Char('b'), Held::META) => InputRequest::GoToPrevWord,
-        (Right, Held::NONE) | (Char('f'), Held::CONTROL) => InputRequest::GoToNextChar,
-        (Right, Held::CONTROL) | (Char('f'), Held::META) => InputRequest::GoToNextWord,
-        (Home, Held::NONE) | (Char('a'), Held::CONTROL) => InputRequest::GoToStart,
-        (End, Held::NONE) | (Char('e'), Held::CONTROL) => InputRequest::GoToEnd,
-        (Char('w'), Held::CONTROL) | (Char('d'), Held::META) => InputRequest::DeletePrevWord,
-        (Backspace, Held::META | Held::ALT) => InputRequest::DeletePrevWord,
-        (Delete, Held::CONTROL) => InputRequest::DeleteNextWord,
-        (Char('u'), Held::CONTROL) => InputRequest::DeleteLine,
-        (Char('k'), Held::CONTROL) => InputRequest::DeleteTillEnd,
-        (Char('y'), Held::CONTROL) => InputRequest::Yank,
-        (Char(character), Held::NONE | Held::SHIFT) => InputRequest::InsertChar(character),
-        // AltGr arrives as Control and Alt.
-        (Char(character), held) if held == Held::CONTROL | Held::ALT => InputRequest::InsertChar(character),
-        _ => return None,
-    })
-}
-
-/// Passes a key to a text field. Returns whether the text changed.
-pub fn edit_input(input: &mut Input, key: &KeyEvent) -> bool {
-    let before = input.clone();
-    let is_changed = edit_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
-    let length = |input: &Input| input.value().chars().count();
-    if is_changed && length(input) > INPUT_CHARS_MAX.max(length(&before)) {
-        *input = before;
-        return false;
-    }
-    is_changed
-}
-
-/// Inserts pasted text at the cursor, as much as fits.
-pub fn insert_text(input: &mut Input, text: &str) {
-    let (value, cursor) = (input.value(), input.cursor());
-    let capacity = INPUT_CHARS_MAX.saturating_sub(value.chars().count());
-    let at = value.char_indices().nth(cursor).map_or(value.len(), |(at, _)| at);
-    let added: String = text.chars().take(capacity).collect();
-    let count = added.chars().count();
-    *input = Input::new(format!("{}{added}{}", &value[..at], &value[at..])).with_cursor(cursor + count);
-}
-
 /// The scroll position of a text after a key, if the key scrolls; `visible_rows` lines are visible.
-pub fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: usize) -> Option<usize> {
+pub(crate) fn scroll_for_key(now: usize, key: &KeyEvent, lines: usize, visible_rows: usize) -> Option<usize> {
     let positions = lines.saturating_sub(visible_rows) + 1;
     Some(ListMove::in_text(key.code)?.apply(now.min(positions - 1), positions, visible_rows.saturating_sub(1).max(1)))
 }
 
 /// Moves the selection of a dialog's list. Returns whether the key does that.
-pub fn move_selection(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
+pub(crate) fn move_selection(list: &mut ListState<()>, total: usize, key: &KeyEvent) -> bool {
     let to = ListMove::in_dialog(key.code);
     to.into_iter().for_each(|to| list.move_selection(to, total, 10, |_| Some(())));
     to.is_some()
+}
+
+/// `j` and `k` as the arrow keys, in a dialog without a text field.
+fn letters_as_arrows(key: &KeyEvent) -> KeyEvent {
+    match key.code {
+        KeyCode::Char('j') => KeyEvent::new(KeyCode::Down, key.modifiers),
+        KeyCode::Char('k') => KeyEvent::new(KeyCode::Up, key.modifiers),
+        _ => *key,
+    }
 }

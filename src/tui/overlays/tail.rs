@@ -3,13 +3,13 @@
 //! Invariants: at most [`RECORDS_MAX`] records are kept. A selected record stays at its place, and new ones appear above it. A
 //! record is shown once.
 
-use super::{DialogOutcome, draw_dialog, move_selection};
+use super::{DialogOutcome, draw_dialog, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
 use crate::msg::Cmd;
 use crate::numbers::{format_clock, format_count, format_offset, plural};
-use crate::pen::{Pen, styled, wrap};
+use crate::pen::{Pen, styled, to_single_line};
 use crate::theme::{Background, ColorRole};
 use kafkarium_command::DisplayRecord;
 use kafkarium_observer::view::{ClusterView, TailBatch};
@@ -20,7 +20,7 @@ use std::collections::VecDeque;
 pub const RECORDS_MAX: usize = 500;
 
 /// The state of the tail.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct TailDialog {
     pub topic: String,
     records: VecDeque<DisplayRecord>,
@@ -34,14 +34,7 @@ pub struct TailDialog {
 impl TailDialog {
     /// A tail without records yet.
     pub fn new(topic: String) -> TailDialog {
-        TailDialog {
-            topic,
-            records: VecDeque::new(),
-            list: ListState::default(),
-            read: 0,
-            skipped: 0,
-            problem: String::new(),
-        }
+        TailDialog { topic, ..TailDialog::default() }
     }
 
     /// New records.
@@ -65,11 +58,7 @@ impl TailDialog {
     }
 
     pub fn on_key(&mut self, key: &KeyEvent) -> DialogOutcome {
-        let key = match key.code {
-            KeyCode::Char('j') => KeyEvent::new(KeyCode::Down, key.modifiers),
-            KeyCode::Char('k') => KeyEvent::new(KeyCode::Up, key.modifiers),
-            _ => *key,
-        };
+        let key = letters_as_arrows(key);
         match key.code {
             KeyCode::Esc if self.has_selection() => self.list = ListState::default(),
             KeyCode::Esc | KeyCode::Char('q') => return DialogOutcome::close_with(Cmd::CloseTail),
@@ -162,7 +151,7 @@ impl TailDialog {
                     styled(format!("{:>12}  ", format_offset(record.offset)), theme.fg(ColorRole::Text)),
                     styled(format!("{time}  "), theme.fg(ColorRole::Dim)),
                     styled(format!("{key:<16}  "), theme.fg(ColorRole::Client)),
-                    styled(one_line(value), theme.fg(ColorRole::Text)),
+                    styled(to_single_line(value), theme.fg(ColorRole::Text)),
                 ],
             );
         }
@@ -188,22 +177,17 @@ impl TailDialog {
         let mut y = area.y + 1;
         for (label, text, role) in lines {
             if y < area.bottom() {
-                let pieces =
-                    [styled(format!("{label:<8}"), theme.fg(ColorRole::Dim)), styled(one_line(&text), theme.fg(role))];
+                let pieces = [
+                    styled(format!("{label:<8}"), theme.fg(ColorRole::Dim)),
+                    styled(to_single_line(&text), theme.fg(role)),
+                ];
                 pen.styled_text(area.x, y, area.width, &pieces);
             }
             y += 1;
         }
         let value = record.value.as_deref().unwrap_or("∅ tombstone: deletes this key when the topic is compacted");
-        for (y, line) in (y + 1..area.bottom()).zip(wrap(value, area.width)) {
-            pen.text(area.x, y, area.width, &line, theme.fg(ColorRole::Text));
-        }
+        pen.paragraph(area, y + 1, value, theme.fg(ColorRole::Text));
     }
-}
-
-/// A value on one line: control characters would move the cursor of the terminal.
-fn one_line(text: &str) -> String {
-    text.chars().take(400).map(|character| if character.is_control() { ' ' } else { character }).collect()
 }
 
 #[cfg(test)]

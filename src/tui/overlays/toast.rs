@@ -2,13 +2,13 @@
 
 use crate::glyphs;
 use crate::headline::HeadlineLevel;
-use crate::pen::{Pen, styled, wrap};
+use crate::pen::{Pen, wrap};
 use crate::theme::{Background, ColorRole};
 use kafkarium_observer::view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
 /// How long a message stays, in real time.
-pub const DURATION_MS: u64 = 6_000;
+pub(crate) const DURATION_MS: u64 = 6_000;
 
 /// A message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,12 +31,12 @@ pub struct Toast {
 
 impl Toast {
     /// Whether its time is over at `now_ms`. Errors stay.
-    pub fn is_expired(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_expired(&self, now_ms: u64) -> bool {
         self.level != HeadlineLevel::Bad && now_ms.saturating_sub(self.shown_at_ms) >= DURATION_MS
     }
 
     /// Whether `'` has a target.
-    pub fn has_target(&self) -> bool {
+    pub(crate) fn has_target(&self) -> bool {
         self.partition.is_some() || self.broker.is_some()
     }
 }
@@ -100,10 +100,9 @@ fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: 
     if has_keys(toast) {
         let mut pieces = Vec::new();
         if toast.has_target() {
-            pieces
-                .extend([styled("'", theme.bold(ColorRole::Focus)), styled(" go there   ", theme.fg(ColorRole::Dim))]);
+            pieces.extend(theme.key_hint("'", " go there   "));
         }
-        pieces.extend([styled("Esc", theme.bold(ColorRole::Focus)), styled(" dismiss", theme.fg(ColorRole::Dim))]);
+        pieces.extend(theme.key_hint("Esc", " dismiss"));
         pen.styled_text(inside.x + 1, inside.bottom() - 1, cells, &pieces);
     }
 }

@@ -17,9 +17,9 @@ use kafkarium_observer::view::{ClockMode, ClusterView, EventKind, LedgerView, Ti
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
-pub const BURST: u64 = 24;
+pub(crate) const BURST: u64 = 24;
 /// The most lines of changes per second after that.
-pub const LINES_A_SECOND: u64 = 6;
+pub(crate) const LINES_A_SECOND: u64 = 6;
 /// The most changes of one kind that are listed at once; the others are counted.
 const SAME_KIND_MAX: usize = 4;
 

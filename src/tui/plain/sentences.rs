@@ -55,7 +55,7 @@ pub fn describe_status(view: &ClusterView) -> Vec<String> {
 }
 
 /// The missing data, and how to get it.
-pub fn describe_missing(missing: &MissingData) -> String {
+pub(crate) fn describe_missing(missing: &MissingData) -> String {
     let remedy = if missing.remedy.is_empty() { String::new() } else { format!(". {}", missing.remedy) };
     format!("Not seen: {}, {}{remedy}.", missing.kind.label(), missing.reason)
 }
@@ -90,7 +90,7 @@ fn summarize_partitions(view: &ClusterView) -> Option<String> {
 }
 
 /// One broker: its state, since when, and its partitions.
-pub fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
+pub(crate) fn describe_broker(view: &ClusterView, card: &BrokerCard) -> String {
     let span = format_span(view.at_ms.saturating_sub(card.since_ms));
     let state = match &card.state {
         BrokerState::Running => "running".to_owned(),
@@ -239,7 +239,7 @@ pub fn format_reply(reply: &CommandReply) -> Vec<String> {
 }
 
 /// The commands that only plain mode has.
-pub const PLAIN_COMMANDS: [(&str, &str); 10] = [
+pub(crate) const PLAIN_COMMANDS: [(&str, &str); 10] = [
     ("help [COMMAND]", "list the commands, or explain one"),
     ("status", "summarise the cluster"),
     ("brokers", "describe every broker"),

@@ -26,7 +26,7 @@ pub enum PortChoice {
 }
 
 /// Draws the page of a terminal that is too small. It must draw something useful at any size.
-pub fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
+pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
     let theme = pen.theme;
     let now = format!("{} × {}", area.width, area.height);
     let least = format!("{} × {}", MIN_SIZE.0, MIN_SIZE.1);
@@ -42,8 +42,7 @@ pub fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
         vec![styled("q", theme.bold(ColorRole::Focus)), styled(" quit", theme.fg(ColorRole::Dim))],
     ];
     if can_pause {
-        lines[3].push(styled("    Space", theme.bold(ColorRole::Focus)));
-        lines[3].push(styled(" pause", theme.fg(ColorRole::Dim)));
+        lines[3].extend(theme.key_hint("    Space", " pause"));
     }
     let spread = if area.height >= 9 { 2 } else { 1 };
     let height = lines.len() as u16 * spread - (spread - 1);

@@ -1,33 +1,36 @@
 //! The screens, a folder for each: state, keys, effects of keys (`update`), drawing (`view`), help (`help`), and in some a headline.
 //!
-//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder and add it to the list below; if a part is missing, it
-//! does not compile.
+//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder and add it to the list below; `DEFAULTS` has the
+//! parts that it leaves out.
 //!
 //! Invariant: all files of a screen are in its folder.
 //!
 //! Not here: what screens share (`keymap`, `list`, `update`, `headline`, `widgets`), and dialogs (`overlays`).
 
-pub mod access;
-pub mod cluster;
+pub(crate) mod access;
+pub(crate) mod cluster;
+mod confirm_hint;
 pub mod error_pages;
-pub mod faults;
+pub(crate) mod faults;
 pub mod groups;
 pub mod learn;
-pub mod partition;
-pub mod pipelines;
-pub mod query;
-pub mod quorum;
+pub(crate) mod partition;
+pub(crate) mod pipelines;
+pub(crate) mod query;
+pub(crate) mod quorum;
 pub mod records;
-pub mod topics;
-pub mod wire;
+pub(crate) mod topics;
+pub(crate) mod wire;
 
 use super::headline::Headline;
-use super::keymap::{KeyBinding, KeyTable};
+use super::keymap::{KeyBinding, KeyTable, help_only};
 use super::layout::{FrameLayout, TimelineShare};
 use super::list::ListMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::pen::Pen;
+use super::update::dismiss;
+use super::widgets::hints::HintRow;
 use crate::input::KeyEvent;
 use kafkarium_observer::view::{ClusterView, ViewRequest};
 use tui_input::Input;
@@ -54,7 +57,7 @@ pub struct Wheel {
 
 impl Wheel {
     /// How it moves a selection.
-    pub fn to_move(self) -> ListMove {
+    pub(crate) fn to_move(self) -> ListMove {
         if self.is_up { ListMove::Up } else { ListMove::Down }
     }
 }
@@ -161,26 +164,35 @@ impl Screen {
     }
 }
 
-/// The default handlers, for a screen that does not need its own.
-pub(super) mod defaults {
-    use super::{ClusterView, Cmd, FilterPrompt, FrameLayout, Headline, KeyEvent, Model, Wheel};
+/// The parts that a screen may leave out. Every screen replaces the first four, and `draw`.
+const DEFAULTS: ScreenSpec = ScreenSpec {
+    name: "",
+    tab: help_only("", ""),
+    keys: KeyTable(&[]),
+    help: &[],
+    share: TimelineShare::Usual,
+    request: |_, _| {},
+    on_view: |_| Vec::new(),
+    on_cluster_change: |_| {},
+    on_key: |_, _| None,
+    on_paste: |_, _| {},
+    filter_prompt: |_| None,
+    on_move: |_, _| Vec::new(),
+    on_click: |_, _, _| None,
+    // The wheel moves the selection, at any place.
+    on_wheel: |model, _, wheel| (model.parts().on_move)(model, wheel.to_move()),
+    headline: |_| None,
+    draw: |_, _, _, _| {},
+    draw_hints: |pen, model, _, frame| HintRow::begin(pen, frame).draw_keys(pen, &model.parts().keys.hints(model)),
+};
 
-    pub(crate) fn on_view(_: &mut Model) -> Vec<Cmd> {
-        Vec::new()
-    }
-    pub(crate) fn on_cluster_change(_: &mut Model) {}
-    pub(crate) fn on_key(_: &mut Model, _: &KeyEvent) -> Option<Vec<Cmd>> {
-        None
-    }
-    pub(crate) fn on_paste(_: &mut Model, _: &str) {}
-    pub(crate) fn filter_prompt(_: &Model) -> Option<FilterPrompt<'_>> {
-        None
-    }
-    pub(crate) fn headline(_: &ClusterView) -> Option<Headline> {
-        None
-    }
-    /// The wheel moves the selection, at any place.
-    pub(crate) fn on_wheel(model: &mut Model, _: FrameLayout, wheel: Wheel) -> Vec<Cmd> {
-        (model.parts().on_move)(model, wheel.to_move())
-    }
+/// Opens a screen as it was.
+fn show(model: &mut Model, screen: Screen) -> Vec<Cmd> {
+    model.screen = screen;
+    Vec::new()
+}
+
+/// `Esc` on a screen without steps of its own: removes the messages, or else opens the Cluster screen.
+fn back_to_cluster(model: &mut Model) -> Vec<Cmd> {
+    if dismiss(model) { Vec::new() } else { show(model, Screen::Cluster) }
 }

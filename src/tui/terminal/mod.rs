@@ -75,23 +75,23 @@ pub fn restore() {
 }
 
 /// Handles the mouse, or leaves it to the terminal.
-pub fn set_mouse_capture(on: bool) -> io::Result<()> {
+fn set_mouse_capture(on: bool) -> io::Result<()> {
     let mut out = io::stdout();
     if on { execute!(out, EnableMouseCapture) } else { execute!(out, DisableMouseCapture) }
 }
 
 /// Begins a frame that the terminal shows at once when it ends.
-pub fn begin_frame() -> io::Result<()> {
+fn begin_frame() -> io::Result<()> {
     crossterm::queue!(io::stdout(), BeginSynchronizedUpdate)
 }
 
-pub fn end_frame() -> io::Result<()> {
+fn end_frame() -> io::Result<()> {
     execute!(io::stdout(), EndSynchronizedUpdate)
 }
 
 /// The clipboard that got a copied text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Clipboard {
+enum Clipboard {
     /// The terminal got a request for the system's clipboard (OSC 52). It does not reply.
     Terminal,
     /// tmux has it, and passes it to its terminal.
@@ -114,7 +114,7 @@ fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> Clipboard {
 ///
 /// # Errors
 /// If writing to the terminal fails.
-pub fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
+fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
@@ -218,7 +218,7 @@ pub fn probe() -> TerminalProbe {
 ///
 /// # Errors
 /// `BrokenPipe` if the terminal is gone, and other errors of `poll`.
-pub fn wait_for_input(limit: Duration) -> io::Result<bool> {
+fn wait_for_input(limit: Duration) -> io::Result<bool> {
     let stdin = io::stdin();
     let limit = Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: limit.subsec_nanos().into() };
     let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
@@ -264,7 +264,7 @@ fn background_is_light(response: &[u8]) -> Option<bool> {
 
 /// A signal for the console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Signal {
+enum Signal {
     /// SIGTERM or SIGINT from outside: leave.
     Terminate,
     /// SIGHUP: the terminal is gone.
@@ -274,7 +274,7 @@ pub enum Signal {
 }
 
 /// Signals on a channel.
-pub fn signal_receiver() -> io::Result<Receiver<Signal>> {
+fn signal_receiver() -> io::Result<Receiver<Signal>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (send, receive) = channel();
@@ -305,7 +305,7 @@ pub fn signal_receiver() -> io::Result<Receiver<Signal>> {
 }
 
 /// Stops this process and the others in its pipeline, as `Ctrl-Z` does. Returns after `fg`.
-pub fn suspend_process() {
+fn suspend_process() {
     restore();
     println!("The cluster is paused with the console. fg resumes both.");
     let _ = rustix::process::kill_current_process_group(rustix::process::Signal::TSTP);

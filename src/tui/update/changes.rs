@@ -1,9 +1,9 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
-use super::{open_topic_form, show_toast};
-use crate::headline::HeadlineLevel;
+use super::{open_topic_form, refuse};
 use crate::model::{Model, PendingConfirm};
 use crate::msg::{Cmd, CommandForecast};
+use crate::overlays::fault_form::FaultForm;
 use crate::overlays::{Overlay, confirm, menu};
 use kafkarium_command::placement::reassign_options;
 use kafkarium_command::values::StartPosition;
@@ -40,7 +40,7 @@ pub(crate) fn refresh_preview(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The broker of the selected column.
-fn selected_broker(model: &Model) -> Option<BrokerCard> {
+pub(crate) fn selected_broker(model: &Model) -> Option<BrokerCard> {
     let id = model.cluster.broker?;
     model.view.brokers.iter().find(|card| card.id == id).cloned()
 }
@@ -70,7 +70,7 @@ pub(crate) fn preview_selected(model: &mut Model) -> Vec<Cmd> {
     }
 }
 
-fn kill_or_start(card: &BrokerCard) -> String {
+pub(crate) fn kill_or_start(card: &BrokerCard) -> String {
     if card.state.is_dead() { format!("start {}", card.id) } else { format!("kill {}", card.id) }
 }
 
@@ -121,8 +121,7 @@ pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
 fn run_on_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else {
-        show_toast(model, HeadlineLevel::Notice, "No broker is selected; h and l choose one.".into(), String::new());
-        return Vec::new();
+        return refuse(model, "No broker is selected; h and l choose one.");
     };
     let line = line(&card);
     if model.pending_confirm.as_ref().is_some_and(|armed| armed.forecast.line == line) {
@@ -252,15 +251,12 @@ fn confirm_first(model: &mut Model, command: &Command) -> Vec<Cmd> {
     let line = &command.to_string();
     let has_name = model.view.host.attached.is_some() && (command.is_destructive() || command.may_expire_records());
     let server = model.view.host.kafka_tool_options();
-    let topic = line.strip_prefix("topic delete ").map(str::trim);
-    let (title, kafka_command, verb) = match topic {
-        Some(topic) if server.is_empty() => (format!("Delete topic {topic}?"), String::new(), "delete"),
-        Some(topic) => (
-            format!("Delete topic {topic}?"),
-            format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {topic}"),
-            "delete",
-        ),
-        None => (format!("{line}?"), String::new(), "do it"),
+    let (title, kafka_command, verb) = match command {
+        Command::Topic(TopicCommand::Delete { name }) => {
+            let same = format!("kafka-topics.sh --bootstrap-server {server} --delete --topic {name}");
+            (format!("Delete topic {name}?"), if server.is_empty() { String::new() } else { same }, "delete")
+        }
+        _ => (format!("{line}?"), String::new(), "do it"),
     };
     model.overlays.push(Overlay::Confirm(confirm::ConfirmDialog {
         title,
@@ -392,4 +388,11 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         (None, None) => return open_topic_form(model),
     };
     open_menu(model, title, items)
+}
+
+/// Opens a form for a fault or for access, and requests its effect.
+pub(crate) fn open_fault_form(model: &mut Model, form: FaultForm) -> Vec<Cmd> {
+    let requests = form.forecast_requests();
+    model.overlays.push(Overlay::Fault(Box::new(form)));
+    requests
 }

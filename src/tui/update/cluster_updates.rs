@@ -6,7 +6,7 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::{Overlay, confirm::OutputDialog, toast::Toast};
 use crate::screens::Screen;
-use kafkarium_command::{Command, CommandOutcome, RunLimit};
+use kafkarium_command::{Command, CommandOutcome, ConsumeCommand, RunLimit};
 use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, EventKind, TimelineEvent};
 use std::sync::Arc;
 
@@ -115,7 +115,7 @@ pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
         CommandOutcome::Failed { reason, next } => {
             model.toasts.retain(|old| old.title != reply.line);
             // The consumer was not paused, so the next key press must not resume it.
-            if let Some(name) = reply.line.strip_prefix("consume pause ") {
+            if let Ok(Command::Consume(ConsumeCommand::Pause { name })) = reply.line.parse() {
                 model.groups.paused.retain(|paused| **paused != *name);
             }
             show_toast(model, HeadlineLevel::Bad, reason, next);

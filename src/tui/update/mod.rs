@@ -11,6 +11,7 @@ mod cluster_updates;
 mod mouse;
 pub(super) mod time;
 
+use super::attached;
 use super::commands::{self, LocalCommand};
 use super::headline::HeadlineLevel;
 use super::keymap::{self, KeyBinding, Requirement};
@@ -23,9 +24,9 @@ use super::overlays::{
     toast::Toast,
 };
 use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
-use super::widgets::attached;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use kafkarium_command::{ClientKind, Reply, redact_line};
+use crate::text_input::INPUT_CHARS_MAX;
+use kafkarium_command::{ClientKind, Command, Reply, redact_line};
 use kafkarium_observer::view::ExplainSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -106,9 +107,10 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
 
 /// The answer to a request of a screen.
 fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
-    match line.starts_with("pipelines ") {
-        true => pipelines::on_records(model, reply),
-        false => access::on_response(model, line, reply),
+    match line.parse() {
+        Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_response(model, line, reply),
+        // The Pipelines screen also shows the error for a name that the language does not accept.
+        _ => pipelines::on_records(model, reply),
     }
 }
 
@@ -141,9 +143,9 @@ fn on_cluster_change(model: &mut Model) {
 fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     // Terminals paste a line end as the Enter key.
     let text = &text.replace("\r\n", "\n").replace('\r', "\n");
-    let text = match text.char_indices().nth(overlays::INPUT_CHARS_MAX) {
+    let text = match text.char_indices().nth(INPUT_CHARS_MAX) {
         Some((end, _)) => {
-            let most = super::numbers::format_count(overlays::INPUT_CHARS_MAX as u64);
+            let most = super::numbers::format_count(INPUT_CHARS_MAX as u64);
             let message = format!("Only the first {most} characters were pasted.");
             show_toast(
                 model,
@@ -166,6 +168,12 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
 pub(super) fn show_toast(model: &mut Model, level: HeadlineLevel, title: String, body: String) {
     let toast = Toast { level, title, body, partition: None, broker: None, event: None, shown_at_ms: model.now_ms };
     push_toast(model, toast);
+}
+
+/// Shows why a key has no effect.
+pub(super) fn refuse(model: &mut Model, reason: &str) -> Vec<Cmd> {
+    show_toast(model, HeadlineLevel::Notice, reason.to_owned(), String::new());
+    Vec::new()
 }
 
 fn push_toast(model: &mut Model, toast: Toast) {
@@ -431,9 +439,7 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
 pub(super) fn copy_servers(model: &mut Model) -> Vec<Cmd> {
     let servers = model.view.host.bootstrap_servers.clone();
     if servers.is_empty() {
-        let text = "A simulated cluster has no address: there is nothing to copy.".to_owned();
-        show_toast(model, HeadlineLevel::Notice, text, String::new());
-        return Vec::new();
+        return refuse(model, "A simulated cluster has no address: there is nothing to copy.");
     }
     vec![Cmd::Copy(servers)]
 }
@@ -441,9 +447,7 @@ pub(super) fn copy_servers(model: &mut Model) -> Vec<Cmd> {
 /// Copies the settings with which a client logs in as a user.
 fn copy_settings(model: &mut Model, client: ClientKind, user: &str) -> Vec<Cmd> {
     let Some(folder) = &model.view.host.settings else {
-        let text = "The cluster is not secured. Start it with --secure.".to_owned();
-        show_toast(model, HeadlineLevel::Notice, text, String::new());
-        return Vec::new();
+        return refuse(model, "The cluster is not secured. Start it with --secure.");
     };
     vec![Cmd::CopyFile(folder.join(user).join(client.settings_file_name()))]
 }

@@ -192,12 +192,7 @@ fn draw_down(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerC
         _ => ("R", " starts it"),
     };
     if view.host.can.faults {
-        pen.styled_text(
-            x,
-            y,
-            cells,
-            &[styled(key, theme.bold(ColorRole::Focus)), styled(word, theme.fg(ColorRole::Dim))],
-        );
+        pen.styled_text(x, y, cells, &theme.key_hint(key, word));
     }
     first
 }

@@ -7,6 +7,7 @@
 //! Not here: offsets, which the Partition screen shows.
 
 use super::mark;
+use crate::layout::BarShape;
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::{glyphs, numbers};
@@ -65,19 +66,6 @@ pub fn split_bar(row: &PartitionRow, replica: &ReplicaBar, scale: u64, cells: u1
     let above_records = above_records.saturating_sub(replica.to_truncate);
     let uncommitted = in_cells(above_records, replica.role == ReplicaRole::Leader).min(own);
     BarSegments { committed: own - uncommitted, uncommitted, divergent, missing: missing.saturating_sub(divergent) }
-}
-
-/// How a cell of the matrix is laid out, by the width of the terminal.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BarShape {
-    /// Cells of the bar.
-    pub bar: u16,
-    /// A column between glyph and bar.
-    pub gap: u16,
-    /// All cells, with the number.
-    pub width: u16,
-    /// `leader` in full, or `lead`.
-    pub long_labels: bool,
 }
 
 /// Draws one replica at (`x`, `y`): symbol, bar, lag. `flash` inverts the symbol (the leader is new).

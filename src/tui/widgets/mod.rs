@@ -1,15 +1,14 @@
 //! Parts of screens. Each draws the data in its arguments, and none uses the model.
 
-pub mod attached;
-pub mod broker_card;
+pub(crate) mod broker_card;
 pub mod chart;
-pub mod hints;
-pub mod json;
-pub mod large_text;
-pub mod logbar;
-pub mod mark;
-pub mod offset_axis;
-pub mod panel;
-pub mod sparkline;
-pub mod styled_text;
-pub mod timeline;
+pub(crate) mod hints;
+pub(crate) mod json;
+pub(crate) mod large_text;
+pub(crate) mod logbar;
+pub(crate) mod mark;
+pub(crate) mod offset_axis;
+pub(crate) mod panel;
+pub(crate) mod sparkline;
+pub(crate) mod styled_text;
+pub(crate) mod timeline;

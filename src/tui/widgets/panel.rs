@@ -24,13 +24,10 @@ pub fn draw_panel(
     focused: bool,
     frame: FrameLayout,
 ) -> Rect {
-    let theme = pen.theme;
-    let title = [styled(title, theme.bold(if focused { ColorRole::Focus } else { ColorRole::Text }))];
     if has_borders(frame) {
-        let border = theme.fg(if focused { ColorRole::Focus } else { ColorRole::Line });
-        let inside = pen.draw_border(area, border, false, &title, facts);
-        return Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
+        return pen.draw_pane(area, title, facts, focused);
     }
+    let title = [styled(title, pen.theme.bold(if focused { ColorRole::Focus } else { ColorRole::Text }))];
     let inside = Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area };
     if area.height > 0 {
         pen.draw_rule(inside.x, inside.right(), area.y, &title, facts);

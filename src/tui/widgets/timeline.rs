@@ -143,8 +143,7 @@ fn draw_title(
     ];
     for (key, word, need, means_something) in keys {
         if need.is_met(&view.host) && means_something {
-            facts.push(styled(format!("  {key}"), theme.bold(ColorRole::Focus)));
-            facts.push(styled(format!(" {word}"), theme.fg(ColorRole::Dim)));
+            facts.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
         }
     }
     if styled_width(&left) + styled_width(&facts) + 4 > area.width {

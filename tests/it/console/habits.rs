@@ -7,7 +7,8 @@ use kafkarium_tui::headline;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
-use kafkarium_tui::overlays::{INPUT_CHARS_MAX, Overlay};
+use kafkarium_tui::overlays::Overlay;
+use kafkarium_tui::text_input::INPUT_CHARS_MAX;
 use kafkarium_tui::theme::{ColorDepth, ThemeName};
 use std::sync::Arc;
 

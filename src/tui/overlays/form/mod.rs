@@ -16,9 +16,10 @@ mod validation;
 mod view;
 
 use super::fields::{FieldValue, FormField};
-use super::{DialogOutcome, edit_input, insert_text, normalize_newlines, one_line};
+use super::{DialogOutcome, normalize_newlines, one_line};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::Cmd;
+use crate::text_input::{edit_input, insert_text};
 use kafkarium_command::DisplayRecord;
 use kafkarium_command::values::duration_argument;
 use kafkarium_command::{Acks, ProduceDraft};

@@ -121,9 +121,7 @@ impl TopicForm {
         pen.draw_rule(area.x, area.right(), area.y, &title, &details);
         if !placement.problem.is_empty() {
             let text = format!("{} {}", glyphs::DEAD, placement.problem);
-            for (y, line) in (area.y + 1..area.bottom()).zip(wrap(&text, area.width)) {
-                pen.text(area.x, y, area.width, &line, theme.fg(ColorRole::Dead));
-            }
+            pen.paragraph(area, area.y + 1, &text, theme.fg(ColorRole::Dead));
             return;
         }
         let available = area.width.saturating_sub(LABEL_CELLS);

@@ -7,7 +7,7 @@
 pub mod sheets;
 mod terms;
 
-use super::{DialogContext, draw_dialog, draw_input, edit_input, scroll_for_key};
+use super::{DialogContext, draw_dialog, draw_input, scroll_for_key};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::keymap::{KEYMAP, KeyBinding, KeyGroup, find_binding};
@@ -16,6 +16,7 @@ use crate::msg::DialogOutcome;
 use crate::pen::{Pen, StyledText, styled, width, wrap};
 use crate::screens::{Screen, ScreenSpec};
 use crate::search::{lesson_matches, matches_search};
+use crate::text_input::edit_input;
 use crate::theme::{ColorRole, Theme};
 use kafkarium_command::CommandDoc;
 use kafkarium_lessons::{GlossaryTerm, lessons};
@@ -62,14 +63,14 @@ type HelpEntry = ((String, Style), &'static str);
 
 impl HelpDialog {
     /// The help of the open screen.
-    pub fn for_model(model: &Model) -> HelpDialog {
+    pub(crate) fn for_model(model: &Model) -> HelpDialog {
         let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
         let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
         let commands = Arc::clone(&model.commands);
         HelpDialog { sheet: model.parts(), terms, commands, search: Input::default(), scroll: 0 }
     }
 
-    pub fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
+    pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {
         let (cells, visible_rows) = self.page_size(context.body());
         let lines = self.lines(context.theme, context.view, cells).len();
         if let Some(to) = scroll_for_key(self.scroll, key, lines, visible_rows) {

@@ -17,12 +17,13 @@ mod matching;
 mod synonyms;
 
 use self::matching::{MatchRank, MatchTarget, PaletteMatch};
-use super::{draw_dialog, draw_input, edit_input, insert_text, masking, move_selection};
+use super::{draw_dialog, draw_input, masking, move_selection};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::model::Model;
 use crate::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
+use crate::text_input::{edit_input, insert_text};
 use crate::theme::{Background, ColorRole};
 use crate::{commands, glyphs, numbers};
 use kafkarium_command::{CommandDoc, Completion, ParseError, parse_line};
@@ -330,8 +331,7 @@ impl Palette {
             (area.y + 1..).zip(self.matches.iter().enumerate().skip(shown.first).take(shown.count))
         {
             if index == self.list.index {
-                pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-                pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+                pen.draw_selection(area, area.x, y, Background::Selection);
             }
             let mut x = area.x + 1;
             for (letter, character) in (0_u32..).zip(found.text.chars()) {

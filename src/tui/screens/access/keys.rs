@@ -2,8 +2,7 @@
 
 use super::AccessPane::{Acls, Quotas, Users};
 use super::update;
-use crate::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
-use crate::widgets::hints::space_hint;
+use crate::keymap::{KeyBinding, Requirement, help_only, key, pause_hint_at};
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -31,6 +30,6 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .hint(5, "D", |_| "remove"),
     key("/", "filter all lists", update::open_filter).hint(6, "/", |_| "filter"),
     key("r", "refresh", update::refresh).needs(Requirement::Cluster).overriding(),
-    hint_only("Space", 8, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(8),
     key("Esc", "", update::back).hint(9, "Esc", |model| if model.access.filter.filter.is_empty() { "" } else { "all" }),
 ];

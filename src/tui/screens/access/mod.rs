@@ -9,30 +9,23 @@ mod view;
 pub use state::{AccessPane, AccessScreen};
 pub(crate) use update::{on_reply, on_response, request_if_due};
 
-use super::{Screen, ScreenSpec, defaults};
+use super::{Screen, ScreenSpec};
 use crate::keymap::{KeyTable, key};
 use crate::layout::TimelineShare;
 
 /// The name, keys and handlers of the Access screen.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Access",
-    tab: key("0", "ACLs, users, quotas", |model| {
-        model.screen = Screen::Access;
-        Vec::new()
-    }),
+    tab: key("0", "ACLs, users, quotas", |model| super::show(model, Screen::Access)),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
     share: TimelineShare::Least,
-    request: |_, _| {},
-    on_view: defaults::on_view,
     on_cluster_change: |model| model.access = AccessScreen::default(),
     on_key: update::on_typed,
     on_paste: |model, text| model.access.filter.on_paste(text),
     filter_prompt: view::filtering,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
-    draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

@@ -10,10 +10,9 @@ use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::Overlay;
 use crate::overlays::fault_form::{FaultForm, FormSubject};
 use crate::screens::{Click, Screen};
-use crate::update::dismiss;
+use crate::update::{changes, dismiss};
 use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.
@@ -59,6 +58,7 @@ pub(crate) fn on_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cm
 /// After a command that changes the lists, they are requested again.
 pub(crate) fn on_reply(model: &mut Model, line: &str) {
     let is_about = matches!(parse_line(line), Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)));
+    // A new password has no command: its reply has the line `user NAME`.
     if is_about || line.starts_with("user ") {
         model.access.due_ms = model.now_ms + AFTER_CHANGE_MS;
     }
@@ -125,9 +125,7 @@ pub(super) fn back(model: &mut Model) -> Vec<Cmd> {
 fn open_form(model: &mut Model, subject: FormSubject) -> Vec<Cmd> {
     let acl = model.access.selected().and_then(|row| row.acl.as_ref()?.to_acl());
     let form = FaultForm::for_access(subject, acl.as_ref(), &model.view);
-    let requests = form.forecast_requests();
-    model.overlays.push(Overlay::Fault(Box::new(form)));
-    requests
+    changes::open_fault_form(model, form)
 }
 
 /// Opens the form that checks a right, filled with the selected ACL.

@@ -7,12 +7,10 @@
 //! ╰────────────────────────────────────────────────────────────────────────╯
 //! ╭─ Users ──────────────────────── 1 ─╮╭─ Quotas ───────────────────── 0 ─╮
 //! ```
-//! Not here: keys (`update`) and forms (`overlays::access_form`).
+//! Not here: keys (`update`) and forms (`overlays::fault_form`).
 
+use super::AccessPane;
 use super::state::{AccessRow, AccessTable};
-use super::{AccessPane, keys};
-use crate::glyphs;
-use crate::keymap::KeyTable;
 use crate::layout::FrameLayout;
 use crate::list::{VisibleRange, index_at_row, visible_range};
 use crate::model::Model;
@@ -20,7 +18,6 @@ use crate::numbers::format_count;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{Background, ColorRole};
-use crate::widgets::hints::HintRow;
 use crate::widgets::panel::{border_rows, draw_panel, has_borders};
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
@@ -170,8 +167,7 @@ fn draw_list(
     for ((index, row), y) in visible.iter().enumerate().zip(area.y + 1..) {
         let is_selected = is_focused && shown.first + index == selected;
         if is_selected {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
         }
         let role = if row.denies { ColorRole::Dead } else { ColorRole::Text };
         let style = if is_selected { theme.bold(role) } else { theme.fg(role) };
@@ -184,9 +180,4 @@ pub(super) fn filtering(model: &Model) -> Option<FilterPrompt<'_>> {
     let input = model.access.filter.filter_input.as_ref()?;
     let match_count = model.access.tables.iter().map(|table| table.rows(input.value()).len()).sum();
     Some(FilterPrompt { input, match_count, escape_hint: " show all" })
-}
-
-/// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

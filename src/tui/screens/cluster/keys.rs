@@ -3,10 +3,9 @@
 use super::update;
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
-    help_only, hint_only, key,
+    help_only, key, pause_hint_at,
 };
 use crate::update::changes;
-use crate::widgets::hints::space_hint;
 
 /// The demo workload.
 pub(super) const DEMO: KeyBinding =
@@ -29,7 +28,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     DEMO,
     key("s", "sort", update::cycle_sort).runs(&["sort"]).hint(10, "s", |_| "sort"),
     key("z", "show all, or fewer", update::toggle_dense),
-    hint_only("Space", 7, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(7),
     key("/", "", update::open_filter).hint(8, "/", |_| "filter"),
     key("Tab", "", update::toggle_pane),
     key("⇧Tab", "", update::toggle_pane),

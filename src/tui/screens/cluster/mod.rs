@@ -13,9 +13,8 @@ pub use view::{has_first_heading, layout};
 
 pub(crate) use update::{move_event, select_partition, sort_by};
 
-use super::{ScreenSpec, defaults};
+use super::ScreenSpec;
 use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
 
 /// The name, keys and handlers of the Cluster screen.
 pub const PARTS: ScreenSpec = ScreenSpec {
@@ -23,7 +22,6 @@ pub const PARTS: ScreenSpec = ScreenSpec {
     tab: key("1", "the cluster", update::open),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
     // Every screen requests its rows, because all act on the selected one.
     request: |_, _| {},
     on_view: update::on_view,
@@ -33,8 +31,7 @@ pub const PARTS: ScreenSpec = ScreenSpec {
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

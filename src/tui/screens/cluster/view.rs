@@ -12,7 +12,6 @@
 //! that need attention.
 
 use super::{ClusterPane, empty, keys};
-use crate::draw::draw_confirm_hint;
 use crate::glyphs;
 use crate::keymap::KeyTable;
 use crate::layout::{ClusterLayout, FrameLayout, HeightClass, LayoutInput, TableLine, WidthClass, table_lines};
@@ -20,6 +19,7 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_offset, format_span};
 use crate::pen::{Pen, StyledText, styled, truncate_name, width};
 use crate::screens::FilterPrompt;
+use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{Background, ColorRole};
 use crate::widgets::{broker_card, logbar, mark};
 use kafkarium_observer::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, RowSort};
@@ -235,8 +235,7 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
         let x = pen.text(area.x + 3, area.y + area.height / 3, area.width, &text, theme.fg(ColorRole::Text));
         if !filter.is_empty() {
             let y = area.y + area.height / 3;
-            let keys =
-                [styled("  Esc", theme.bold(ColorRole::Focus)), styled(" clears the filter", theme.fg(ColorRole::Dim))];
+            let keys = theme.key_hint("  Esc", " clears the filter");
             pen.styled_text(x, y, area.right().saturating_sub(x), &keys);
         }
         return;
@@ -265,8 +264,7 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
                 let text = format!("… {} {kind}", format_count(hidden as u64));
                 let x = pen.text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
                 if !model.cluster.dense {
-                    let keys =
-                        [styled("   z", theme.bold(ColorRole::Focus)), styled(" show all", theme.fg(ColorRole::Dim))];
+                    let keys = theme.key_hint("   z", " show all");
                     pen.styled_text(x, y, area.right().saturating_sub(x), &keys);
                 }
             }
@@ -286,8 +284,7 @@ fn draw_partition_row(
     let area = layout.table;
     let selected = model.cluster.list.selected.as_ref() == Some(&row.name);
     if selected {
-        pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-        pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+        pen.draw_selection(area, area.x, y, Background::Selection);
     }
     if row.folded.partitions > 0 {
         return draw_folded_topic(pen, area, row, selected, y);
@@ -328,7 +325,7 @@ fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected
         styled(format!("  {}", mark::format_folded(row.folded)), theme.fg(ColorRole::Dim)),
     ];
     if selected {
-        pieces.extend([styled("  ↵", theme.bold(ColorRole::Focus)), styled(" opens it", theme.fg(ColorRole::Dim))]);
+        pieces.extend(theme.key_hint("  ↵", " opens it"));
     }
     pen.styled_text(area.x + 1, y, area.width.saturating_sub(2), &pieces);
 }
@@ -510,7 +507,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
     }
     // The tabs of a narrow terminal have no names, so users would not find the lessons.
     if frame.width == WidthClass::Narrow && at + 10 <= until {
-        let lessons = [styled("9", theme.bold(ColorRole::Focus)), styled(" lessons", theme.fg(ColorRole::Dim))];
+        let lessons = theme.key_hint("9", " lessons");
         pen.styled_text(at, y, until - at, &lessons);
     }
 }

@@ -2,11 +2,12 @@
 //!
 //! Invariants: each fault has a position on a scale, with its value beside it. A value that is not counted is `–`.
 
-use super::view::{FaultsLayout, end_name, inner_area, is_down, selected_ends};
+use super::layout::{FaultsLayout, inner_area};
+use super::matrix::{end_name, is_down, selected_ends};
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{format_bytes, format_count, format_round_span, format_span, plural};
-use crate::pen::{Pen, StyledText, styled, width, wrap};
+use crate::pen::{Pen, StyledText, styled, width};
 use crate::theme::ColorRole;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_command::values::{ByteRate, ByteSize, duration_argument};
@@ -33,7 +34,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels:
         format!("Link {} → {}", end_name(from, false), end_name(to, false))
     };
     let title = [styled(name, theme.bold(ColorRole::Text))];
-    let keys = [styled("↵", theme.bold(ColorRole::Focus)), styled(" edit", theme.fg(ColorRole::Dim))];
+    let keys = theme.key_hint("↵", " edit");
     if !panels.framed {
         pen.draw_rule(panels.link.x, panels.link.right(), panels.link.y, &title, &keys);
         let area = Rect { y: panels.link.y + 1, height: 1, ..panels.link };
@@ -159,15 +160,8 @@ fn draw_settings(pen: &mut Pen<'_>, view: &ClusterView, link: &LinkView, area: R
         y += 1;
     }
     y += u16::from(is_spacious);
-    for text in describe_effects(view, link) {
-        let role = text.1;
-        for line in wrap(&text.0, area.width) {
-            if y >= area.bottom() {
-                return;
-            }
-            pen.text(area.x, y, area.width, &line, theme.fg(role));
-            y += 1;
-        }
+    for (text, role) in describe_effects(view, link) {
+        y = pen.paragraph(area, y, &text, theme.fg(role));
     }
 }
 

@@ -2,13 +2,13 @@
 //!
 //! Invariants: the selected link is visible. A cell names its fault in text, not only by colour.
 
-use super::view::{end_name, fault_mark, is_down, is_suspended, link_ends, selected_ends};
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_span;
 use crate::pen::{Pen, truncate_middle, width};
 use crate::theme::{Background, ColorRole};
-use kafkarium_observer::view::{ActiveFault, BrokerId, ClusterView};
+use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_observer::view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultKind};
 use ratatui::layout::Rect;
 
 /// The narrowest and the widest column of the matrix.
@@ -147,4 +147,46 @@ fn fault_label(fault: &ActiveFault) -> (String, ColorRole) {
     // `link 1 ⇄ 3 cut`: four words name the link.
     let effect = fault.text.splitn(5, ' ').nth(4).unwrap_or(&fault.text);
     (format!("{glyph} {}", effect.trim_start_matches("loses ")), role)
+}
+
+/// The ends of links: the brokers in order, then the clients.
+pub(super) fn link_ends(view: &ClusterView) -> Vec<BrokerId> {
+    view.brokers.iter().map(|card| card.id).chain([CLIENTS]).collect()
+}
+
+/// The selected link, its sender first.
+pub(super) fn selected_ends(model: &Model) -> Option<(BrokerId, BrokerId)> {
+    let ends = link_ends(&model.view);
+    let has = |end: Option<BrokerId>| end.filter(|end| ends.contains(end));
+    let first = *ends.first().filter(|_| ends.len() > 1)?;
+    Some((has(model.faults.from).unwrap_or(first), has(model.faults.to).unwrap_or(ends[1])))
+}
+
+/// `3`, `clients`: an end of a link as the matrix names it.
+pub(super) fn end_name(end: BrokerId, is_long: bool) -> String {
+    match (end == CLIENTS, is_long) {
+        (true, _) => "clients".to_owned(),
+        (false, true) => format!("broker {end}"),
+        (false, false) => end.to_string(),
+    }
+}
+
+/// The symbol and role of a kind of fault.
+pub(super) fn fault_mark(kind: FaultKind) -> (&'static str, ColorRole) {
+    match kind {
+        FaultKind::Down | FaultKind::Cut | FaultKind::Disk | FaultKind::Access => (glyphs::DEAD, ColorRole::Dead),
+        FaultKind::Suspended => (glyphs::HALTED, ColorRole::Lag),
+        FaultKind::Slow | FaultKind::Clock => (glyphs::SLOW, ColorRole::Lag),
+        FaultKind::Loss => (glyphs::LOSSY, ColorRole::Lag),
+    }
+}
+
+/// Whether an end is down.
+pub(super) fn is_down(view: &ClusterView, end: BrokerId) -> bool {
+    view.brokers.iter().any(|card| card.id == end && card.state.is_dead())
+}
+
+/// Whether an end is suspended.
+pub(super) fn is_suspended(view: &ClusterView, end: BrokerId) -> bool {
+    view.brokers.iter().any(|card| card.id == end && card.state == BrokerState::Suspended)
 }

@@ -4,36 +4,22 @@
 //! omitted items.
 
 use super::FaultsPane;
-use super::view::{fault_mark, forecast_command};
+use super::matrix::fault_mark;
 use crate::glyphs;
 use crate::keymap::key_for_command;
 use crate::list::first_visible;
 use crate::model::Model;
 use crate::numbers::{format_count, format_span, plural};
 use crate::overlays::palette;
-use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
-use crate::theme::{Background, ColorRole, Theme};
+use crate::pen::{Pen, styled, truncate_middle, width, wrap};
+use crate::theme::{Background, ColorRole};
+use crate::update::changes;
 use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, ImpactKind, ImpactPoint, Severity};
 use ratatui::layout::Rect;
-use ratatui::style::Style;
 
 /// Cells for a key and for its word.
 const KEY_CELLS: u16 = 3;
 const LABEL_CELLS: u16 = 13;
-
-/// The title of the broker's panel, and its facts.
-pub(super) fn broker_title<'a>(
-    model: &Model,
-    view: &ClusterView,
-    style: Style,
-    theme: &Theme,
-) -> ([StyledText<'a>; 1], Vec<StyledText<'a>>) {
-    let card = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker);
-    let name = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
-    let keys = if model.faults.pane == FaultsPane::Broker { "h l" } else { "Tab" };
-    let facts = vec![styled(keys, theme.bold(ColorRole::Focus)), styled(" other broker", theme.fg(ColorRole::Dim))];
-    ([styled(name, style)], facts)
-}
 
 /// The keys for a broker, each with its specific effect.
 pub(super) fn draw_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
@@ -108,13 +94,9 @@ fn forecast_title(line: &str) -> String {
 pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let Some(line) = forecast_command(model) else {
-        pen.draw_rule(area.x, area.right(), area.y, &[styled("If you do it now", theme.bold(ColorRole::Text))], &[]);
+        pen.draw_heading(area, area.y, "If you do it now", &[]);
         let text = "Choose a broker to see what killing it would do.";
-        draw_wrapped(
-            pen,
-            &[styled(text, theme.fg(ColorRole::Dim))],
-            Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area },
-        );
+        pen.paragraph(area, area.y + 1, text, theme.fg(ColorRole::Dim));
         return;
     };
     let confirm_key = model.pending_confirm.as_ref().and_then(|_| {
@@ -125,12 +107,11 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
         Some(key) => vec![styled(key, theme.bold(ColorRole::Focus)), styled(" does it", theme.fg(ColorRole::Dim))],
         None => Vec::new(),
     };
-    pen.draw_rule(area.x, area.right(), area.y, &[styled(forecast_title(&line), theme.bold(ColorRole::Text))], &keys);
+    pen.draw_heading(area, area.y, forecast_title(&line), &keys);
     let outlook = view.link_faults.as_ref().and_then(|faults| faults.impact.as_ref());
     let mut y = area.y + 1;
     let Some(outlook) = outlook.filter(|outlook| outlook.line == line) else {
-        let unknown = [styled(format!("{} not known", glyphs::ATTENTION), theme.fg(ColorRole::Lag))];
-        draw_wrapped(pen, &unknown, Rect { y, height: area.bottom().saturating_sub(y), ..area });
+        pen.paragraph(area, y, &format!("{} not known", glyphs::ATTENTION), theme.fg(ColorRole::Lag));
         return;
     };
     let available = usize::from(area.bottom().saturating_sub(y));
@@ -222,12 +203,6 @@ fn draw_point(pen: &mut Pen<'_>, point: &ImpactPoint, area: Rect) -> u16 {
     y.max(area.y + 1)
 }
 
-fn draw_wrapped(pen: &mut Pen<'_>, text: &[StyledText<'_>; 1], area: Rect) {
-    for (y, line) in (area.y..area.bottom()).zip(wrap(&text[0].0, area.width)) {
-        pen.text(area.x, y, area.width, &line, text[0].1);
-    }
-}
-
 /// The selected fault of the list.
 pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option<&'a ActiveFault> {
     view.faults.get(model.faults.active.index_among(view.faults.iter().map(|fault| &fault.text)))
@@ -295,4 +270,12 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
             pen.styled_text(area.x, y + 2, area.width, &text);
         }
     }
+}
+
+/// The line of the forecast: the one that waits for a second key press, else the kill (or start) of the broker.
+pub(super) fn forecast_command(model: &Model) -> Option<String> {
+    if let Some(armed) = &model.pending_confirm {
+        return Some(armed.forecast.line.clone());
+    }
+    changes::selected_broker(model).map(|card| changes::kill_or_start(&card))
 }

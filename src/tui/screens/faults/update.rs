@@ -4,13 +4,14 @@
 //! language.
 
 use super::FaultsPane;
-use super::view::{Hit, active_faults, hit_test, link_ends, selected_ends};
+use super::matrix::{link_ends, selected_ends};
+use super::view::{Hit, active_faults, hit_test};
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::Overlay;
 use crate::overlays::fault_form::{FaultForm, FormSubject};
-use crate::overlays::{Overlay, menu};
 use crate::screens::{Click, Screen, Wheel};
 use crate::update::{changes, dismiss};
 use kafkarium_command::link_faults::CLIENTS;
@@ -58,8 +59,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 
 /// The broker for the keys of brokers.
 fn selected_broker(model: &Model) -> Option<BrokerCard> {
-    let id = model.cluster.broker.filter(|_| model.view.host.can.faults)?;
-    model.view.brokers.iter().find(|card| card.id == id).cloned()
+    changes::selected_broker(model).filter(|_| model.view.host.can.faults)
 }
 
 /// The selected link, if its ends differ.
@@ -82,12 +82,6 @@ fn cut_link(model: &Model, between: &str) -> Vec<Cmd> {
     vec![Cmd::Run(format!("link cut {}{between}{}", format_link_end(from), format_link_end(to)))]
 }
 
-fn open_form(model: &mut Model, form: FaultForm) -> Vec<Cmd> {
-    let requests = form.forecast_requests();
-    model.overlays.push(Overlay::Fault(Box::new(form)));
-    requests
-}
-
 /// Opens the form for the faults of the selected link, at its traffic.
 pub(super) fn edit_traffic(model: &mut Model) -> Vec<Cmd> {
     edit_link(model, "traffic")
@@ -106,7 +100,7 @@ pub(super) fn edit_loss(model: &mut Model) -> Vec<Cmd> {
 fn edit_link(model: &mut Model, label: &str) -> Vec<Cmd> {
     let Some((from, to)) = selected_link(model) else { return Vec::new() };
     let form = FaultForm::new(FormSubject::Link(from, to), &model.view).with_focus(label);
-    open_form(model, form)
+    changes::open_fault_form(model, form)
 }
 
 /// Opens the form for a slow disk.
@@ -127,7 +121,7 @@ pub(super) fn skew_clock(model: &mut Model) -> Vec<Cmd> {
 fn open_broker_form(model: &mut Model, subject: fn(BrokerId) -> FormSubject) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let form = FaultForm::new(subject(card.id), &model.view);
-    open_form(model, form)
+    changes::open_fault_form(model, form)
 }
 
 /// Fills a disk after the effect was shown, or heals a full one.
@@ -191,13 +185,7 @@ fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
 fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(fault) = active_faults(model, &view).filter(|_| view.host.can.faults) else { return Vec::new() };
-    let run = |line: &str| Cmd::Run(line.to_owned());
-    let item = |key, text: &str, note: &str, line: &str| menu::MenuItem {
-        key,
-        text: text.to_owned(),
-        note: note.to_owned(),
-        cmd: run(line),
-    };
+    let item = |key, text: &str, note: &str, line: &str| changes::menu_item(key, text, note, line.to_owned());
     let items = vec![
         item('e', "undo this one", &fault.undo, &fault.undo),
         item('u', "undo the last", "whatever was done last", "undo"),

@@ -2,9 +2,8 @@
 
 use super::GroupsPane::{self, List, Members, Partitions};
 use super::update;
-use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, Requirement, help_only, hint_only, key};
+use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, Requirement, help_only, key, pause_hint_at};
 use crate::model::Model;
-use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -44,7 +43,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .hint(9, "x", |model| in_pane(model, Members, "actions")),
     CONSUME,
     NEW_TOPIC,
-    hint_only("Space", 10, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(10),
     key("Esc", "", update::go_back).hint(11, "Esc", |model| match model.groups.pane {
         List => "",
         Members => "back",

@@ -2,13 +2,23 @@
 //!
 //! Invariants: drawing and clicks use the same function.
 
-use super::view::{ACTIVITY_CELLS, LIST_CELLS, has_side_list, list_rows, visible_groups};
-use super::{GroupsPane, GroupsScreen, share_group};
-use crate::layout::{FrameLayout, HeightClass};
+use super::{GroupsPane, GroupsScreen};
+use crate::layout::{FrameLayout, HeightClass, WidthClass};
+use crate::list::{VisibleRange, visible_range};
 use crate::pen::width;
-use kafkarium_observer::view::{GroupDetail, GroupPartition, GroupsView, PartitionName};
+use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
+use kafkarium_observer::view::{GroupDetail, GroupPartition, GroupsView, PartitionName, SharePartitionView};
 use ratatui::layout::{Position, Rect};
 use std::sync::Arc;
+
+/// The width of a member's activity.
+pub(super) const ACTIVITY_CELLS: u16 = 22;
+
+/// The width of the list beside the details.
+pub(super) const LIST_CELLS: u16 = 40;
+
+/// The most rows for delivered records. More are shown only if there is nothing else.
+const RECORD_ROWS_MAX: u16 = 8;
 
 /// The panes, with their borders; those without room have no height.
 #[derive(Debug, Clone, Copy)]
@@ -53,9 +63,8 @@ impl GroupsLayout {
         let member_rows = members.saturating_add(4).min(left * 2 / 5).max(4.min(left));
         // The records of a share group need more room than its rebalances, which rarely move partitions.
         let rebalance_rows = if left >= if group.is_share() { 26 } else { 18 } { 7 } else { 0 };
-        let lag_rows = partitions
-            .saturating_add(3 + share_group::rows_below(group))
-            .min(left.saturating_sub(member_rows + rebalance_rows));
+        let lag_rows =
+            partitions.saturating_add(3 + rows_below(group)).min(left.saturating_sub(member_rows + rebalance_rows));
         let state = Rect { height: state_rows, ..area };
         let members_area = Rect { y: state.bottom(), height: member_rows, ..area };
         let rest = |y: u16| Rect { y, height: area.bottom().saturating_sub(y), ..area };
@@ -244,4 +253,37 @@ pub(super) fn hit_test(screen: &GroupsScreen, groups: &GroupsView, frame: FrameL
         return partition.map_or(Hit::Pane(GroupsPane::Partitions), |one| Hit::Partition(one.name.clone()));
     }
     if areas.member.contains(at) { Hit::Pane(GroupsPane::Members) } else { Hit::Nothing }
+}
+
+pub(super) fn has_side_list(frame: FrameLayout) -> bool {
+    frame.width >= WidthClass::Medium
+}
+
+/// If there is no room beside the details, the list is above them.
+pub(super) fn list_rows(frame: FrameLayout) -> u16 {
+    if frame.body.height >= 18 { 4 } else { 2 }
+}
+
+/// The visible groups, with the selected one among them.
+pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleRange {
+    visible_range(groups.first_row, groups.selected_index, available, groups.total)
+}
+
+/// The rows that are needed below the partitions.
+fn rows_below(group: &GroupDetail) -> u16 {
+    let most = group.shared.iter().map(|shared| in_flight(shared).len()).max().unwrap_or(0);
+    let rows = u16::try_from(most).unwrap_or(u16::MAX).min(RECORD_ROWS_MAX);
+    if rows > 0 { rows + 2 + 3_u16.saturating_sub(u16::try_from(group.partitions.len()).unwrap_or(3)) } else { 0 }
+}
+
+/// The records that a member has, or that were delivered before.
+pub(super) fn in_flight(shared: &SharePartitionView) -> Vec<&ShareRecordRange> {
+    let is_listed = |range: &&ShareRecordRange| match range.state {
+        ShareRecordState::Available => range.deliveries > 0,
+        ShareRecordState::Acquired => true,
+        ShareRecordState::Acknowledged => false,
+        // An offset that was never delivered has no record.
+        ShareRecordState::Archived => range.deliveries > 0,
+    };
+    shared.ranges.iter().filter(is_listed).collect()
 }

@@ -2,12 +2,17 @@
 //!
 //! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit are counted.
 
+use super::GroupsPane;
+use super::layout::{ACTIVITY_CELLS, AssignmentGrid};
 use super::partitions::format_time_lag;
-use super::view::member_activity;
+use crate::glyphs;
+use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
-use crate::pen::{Pen, styled, truncate_middle, truncate_name, width};
-use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClusterView, GroupDetail, GroupMember, GroupPartition, format_client_metrics};
+use crate::pen::{Pen, truncate_middle, truncate_name, width};
+use crate::theme::{Background, ColorRole};
+use kafkarium_observer::view::{
+    ClusterView, GroupDetail, GroupMember, GroupPartition, GroupState, format_client_metrics,
+};
 use ratatui::layout::Rect;
 
 /// How wide the names of fields are.
@@ -98,7 +103,7 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
     let read = rows.iter().filter(|one| member.owns.contains(&one.name));
     let behind: u64 = read.filter_map(|one| one.lag()).sum();
     let title = format!("Reads {}, lag {}", plural(member.owns.len() as u64, "partition"), format_count(behind));
-    pen.draw_rule(area.x, area.right(), area.y, &[styled(title, theme.bold(ColorRole::Text))], &[]);
+    pen.draw_heading(area, area.y, title, &[]);
     let names = rows.iter().map(|one| width(&one.name.to_string())).max().unwrap_or(9).clamp(9, 28);
     let head = ["COMMITTED", "END", "LAG", "BEHIND BY"];
     let available = usize::from(area.height.saturating_sub(2));
@@ -137,5 +142,67 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
             (String::new(), ColorRole::Dim)
         };
         pen.text(end(3) + 2, y, area.right().saturating_sub(end(3) + 2), &word, theme.fg(role));
+    }
+}
+
+/// Draws a row for each member that fits, with its name and activity. `draw_marks` draws its assignment in a row.
+pub(super) fn draw_rows(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    group: &GroupDetail,
+    grid: AssignmentGrid,
+    area: Rect,
+    draw_marks: impl Fn(&mut Pen<'_>, &GroupMember, u16),
+) {
+    let (theme, rows) = (pen.theme, usize::from(area.height));
+    let selected = model.groups.member_index(group);
+    let first = AssignmentGrid::first_visible(rows, selected);
+    for (y, (at, member)) in (area.y..).zip(group.members.iter().enumerate().skip(first).take(rows)) {
+        if at + 1 - first == rows && at + 1 < group.members.len() {
+            let more = format!("and {}", plural((group.members.len() - at) as u64, "more member"));
+            pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
+            break;
+        }
+        if at == selected && model.groups.pane == GroupsPane::Members {
+            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Raised);
+        }
+        let label = member.label();
+        pen.text(area.x, y, grid.name_cells, &truncate_middle(&label, grid.name_cells), theme.bold(ColorRole::Client));
+        if let Some(activity_x) = grid.activity_x {
+            let (glyph, role, word) = member_activity(view, group, member);
+            let at = pen.text(activity_x, y, 2, &format!("{glyph} "), theme.fg(role));
+            let role = if role == ColorRole::Sync { ColorRole::Dim } else { role };
+            pen.text(at, y, ACTIVITY_CELLS - 3, &word, theme.fg(role));
+        }
+        draw_marks(pen, member, y);
+    }
+}
+
+/// The activity of a member: symbol, role, and words with the time since its last request.
+pub(super) fn member_activity(
+    view: &ClusterView,
+    group: &GroupDetail,
+    member: &GroupMember,
+) -> (&'static str, ColorRole, String) {
+    let Some(seen_ms) = member.last_request_ms else {
+        return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());
+    };
+    let ago_ms = view.at_ms.saturating_sub(seen_ms);
+    let ago = format_span(ago_ms);
+    if group.state == GroupState::NoCoordinator {
+        return (glyphs::STARTING, ColorRole::Lag, format!("unheard for {ago}"));
+    }
+    // Clients send three heartbeats per session timeout (`heartbeat.interval.ms`), or more.
+    if ago_ms > member.session_timeout_ms / 2 {
+        return (glyphs::STARTING, ColorRole::Lag, format!("silent for {ago}"));
+    }
+    if member.throttle_ms > 0 && group.state == GroupState::Stable {
+        return (glyphs::SLOW, ColorRole::Lag, format!("throttled {}", format_span(member.throttle_ms)));
+    }
+    match group.state {
+        GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "has not joined".to_owned()),
+        GroupState::Completing => (glyphs::ALIVE, ColorRole::Sync, "joined".to_owned()),
+        _ => (glyphs::ALIVE, ColorRole::Sync, format!("seen {ago} ago")),
     }
 }

@@ -17,19 +17,14 @@ pub use state::{GroupsPane, GroupsScreen};
 
 use super::{Screen, ScreenSpec};
 use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
 use kafkarium_observer::view::GroupsRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Groups",
-    tab: key("4", "consumer groups", |model| {
-        model.screen = Screen::Groups;
-        Vec::new()
-    }),
+    tab: key("4", "consumer groups", |model| super::show(model, Screen::Groups)),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
     request: |model, want| {
         let GroupsScreen { list, by_lag, .. } = &model.groups;
         want.groups = Some(GroupsRequest {
@@ -52,4 +47,5 @@ pub const PARTS: ScreenSpec = ScreenSpec {
     headline: headline::open_transaction,
     draw: view::draw,
     draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

@@ -10,7 +10,6 @@
 
 use super::GroupsPane;
 use super::layout::{self, AssignmentGrid};
-use super::view::LAG_WARNING;
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_offset, format_span, plural};
@@ -27,6 +26,9 @@ const BEHIND_CELLS: u16 = 12;
 
 /// The width of the replica that a member reads from.
 const REPLICA_CELLS: u16 = 11;
+
+/// A group with this lag needs attention.
+pub(super) const LAG_WARNING: u64 = 1_000;
 
 /// The columns that every such table has first.
 pub(super) struct PartitionTable<'a> {
@@ -76,8 +78,7 @@ impl<'a> PartitionTable<'a> {
         for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {
-                pen.set_background(Rect { y, height: 1, ..area }, Background::Raised);
-                pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+                pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Raised);
             }
             if available > 1 && at + 1 - first == available && at + 1 < rows.len() {
                 pen.text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(ColorRole::Dim));

@@ -12,6 +12,7 @@
 //! Invariant: a cell of the strip stands for several records, and shows the most common state.
 
 use super::layout;
+use super::layout::in_flight;
 use super::partitions::{PartitionTable, name_cells};
 use crate::glyphs;
 use crate::model::Model;
@@ -31,8 +32,6 @@ const STATES: [ShareRecordState; 4] = [
 ];
 /// A shorter strip shows nothing.
 const STRIP_MIN: u16 = 10;
-/// The most rows for delivered records. More are shown only if there is nothing else.
-const RECORD_ROWS_MAX: u16 = 8;
 /// A longer strip does not show more.
 const STRIP_MAX: u16 = 80;
 
@@ -87,25 +86,6 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     draw_table(pen, model, group, Rect { height: area.height - below, ..area });
     let area = Rect { y: area.bottom() - below, height: below, ..area };
     draw_records(pen, view, group, (shared, &ranges), area);
-}
-
-/// The rows that are needed below the partitions.
-pub(super) fn rows_below(group: &GroupDetail) -> u16 {
-    let most = group.shared.iter().map(|shared| in_flight(shared).len()).max().unwrap_or(0);
-    let rows = u16::try_from(most).unwrap_or(u16::MAX).min(RECORD_ROWS_MAX);
-    if rows > 0 { rows + 2 + 3_u16.saturating_sub(u16::try_from(group.partitions.len()).unwrap_or(3)) } else { 0 }
-}
-
-/// The records that a member has, or that were delivered before.
-fn in_flight(shared: &SharePartitionView) -> Vec<&ShareRecordRange> {
-    let is_listed = |range: &&ShareRecordRange| match range.state {
-        ShareRecordState::Available => range.deliveries > 0,
-        ShareRecordState::Acquired => true,
-        ShareRecordState::Acknowledged => false,
-        // An offset that was never delivered has no record.
-        ShareRecordState::Archived => range.deliveries > 0,
-    };
-    shared.ranges.iter().filter(is_listed).collect()
 }
 
 /// The widths of the columns below the name.
@@ -179,7 +159,7 @@ fn draw_records(
 ) {
     let theme = pen.theme;
     let title = format!("Delivered records of {}", shared.name);
-    pen.draw_rule(area.x, area.right(), area.y, &[styled(title, theme.bold(ColorRole::Text))], &[]);
+    pen.draw_heading(area, area.y, title, &[]);
     let at = [0, 22, 35, 44, 67].map(|x| area.x + x);
     for (x, heading) in at.into_iter().zip(["OFFSETS", "STATE", "TRIES", "MEMBER", "LOCK"]) {
         pen.text(x, area.y + 1, area.right().saturating_sub(x), heading, theme.fg(ColorRole::Faint));

@@ -9,13 +9,12 @@
 //! the same member. Tasks that do not fit are counted.
 
 use super::layout::AssignmentGrid;
-use super::view::member_activity;
-use super::{GroupsPane, view};
+use super::member;
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::plural;
-use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{Background, ColorRole};
+use crate::pen::{Pen, width};
+use crate::theme::ColorRole;
 use kafkarium_observer::view::{ClusterView, GroupDetail, GroupMember};
 use ratatui::layout::Rect;
 
@@ -89,37 +88,12 @@ pub(super) fn draw(
     let count = plural(tasks.len() as u64, "task");
     let heading = if shown < tasks.len() { format!("{shown} of {count}") } else { count };
     pen.text(area.x, head, grid.name_cells + 2, &heading, theme.fg(ColorRole::Faint));
-    let rows = usize::from(area.height.saturating_sub(head_rows));
-    let selected = model.groups.member_index(group);
-    let first = AssignmentGrid::first_visible(rows, selected);
-    for (at, member) in group.members.iter().enumerate().skip(first).take(rows) {
-        let row = Rect { y: head + 1 + (at - first) as u16, height: 1, ..area };
-        if at + 1 - first == rows && at + 1 < group.members.len() {
-            let more = format!("and {}", plural((group.members.len() - at) as u64, "more member"));
-            pen.text(row.x, row.y, row.width, &more, theme.fg(ColorRole::Dim));
-            break;
-        }
-        if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.set_background(row, Background::Raised);
-            pen.text(row.x.saturating_sub(1), row.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
-        }
-        pen.text(
-            row.x,
-            row.y,
-            grid.name_cells,
-            &truncate_middle(&member.label(), grid.name_cells),
-            theme.bold(ColorRole::Client),
-        );
-        if let Some(doing_at) = grid.activity_x {
-            let (glyph, role, word) = member_activity(view, group, member);
-            let at = pen.text(doing_at, row.y, 2, &format!("{glyph} "), theme.fg(role));
-            let role = if role == ColorRole::Sync { ColorRole::Dim } else { role };
-            pen.text(at, row.y, view::ACTIVITY_CELLS - 3, &word, theme.fg(role));
-        }
+    let rows = Rect { y: head + 1, height: area.height.saturating_sub(head_rows), ..area };
+    member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
         for (at, task) in (0..).zip(tasks.iter().take(shown)) {
             let (glyph, role) = task_mark(member, task);
             let marks = if glyph == glyphs::MISSING { 1 } else { cells };
-            pen.repeat(grid.x + at * step, row.y, marks, glyph, theme.fg(role));
+            pen.repeat(grid.x + at * step, y, marks, glyph, theme.fg(role));
         }
-    }
+    });
 }

@@ -11,6 +11,7 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screens::{Click, Screen, Wheel, partition};
 use crate::update::{changes, dismiss, open_palette};
+use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsView};
 use std::sync::Arc;
 
@@ -168,14 +169,14 @@ pub(super) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
     };
     let Some(name) = name else { return Vec::new() };
     let paused = &mut model.groups.paused;
-    let verb = if let Some(index) = paused.iter().position(|known| *known == name) {
+    let command = if let Some(index) = paused.iter().position(|known| *known == name) {
         paused.remove(index);
-        "resume"
+        ConsumeCommand::Resume { name: name.to_string() }
     } else {
         paused.push(Arc::clone(&name));
-        "pause"
+        ConsumeCommand::Pause { name: name.to_string() }
     };
-    vec![Cmd::Submit(format!("consume {verb} {name}"))]
+    vec![Cmd::Submit(Command::Consume(command).to_string())]
 }
 
 /// Opens the actions on one of the program's own consumers.

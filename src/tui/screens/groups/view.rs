@@ -11,12 +11,12 @@
 //! ```
 //! Invariants: only visible groups and the selected one are drawn. Members and partitions that do not fit are counted.
 
-use super::layout::{AssignmentGrid, GroupsLayout};
+use super::layout::{AssignmentGrid, GroupsLayout, LIST_CELLS, has_side_list, list_rows, visible_groups};
+use super::partitions::LAG_WARNING;
 use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
 use crate::glyphs;
 use crate::keymap::KeyTable;
-use crate::layout::{FrameLayout, WidthClass};
-use crate::list::{VisibleRange, visible_range};
+use crate::layout::FrameLayout;
 use crate::model::Model;
 use crate::numbers::{LOADING, UNKNOWN, format_count, format_lag, format_span, plural};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
@@ -36,10 +36,6 @@ const ASSIGNED: &str = "■";
 const REVOKING: &str = "□";
 /// It will get the partition.
 const PENDING: &str = "▢";
-/// A group with this lag needs attention.
-pub(super) const LAG_WARNING: u64 = 1_000;
-/// The width of the list beside the details.
-pub(super) const LIST_CELLS: u16 = 40;
 
 /// A stable group with a consumer that commits nothing.
 const STUCK: (&str, ColorRole, &str) = (glyphs::HALTED, ColorRole::Lag, "stuck");
@@ -83,15 +79,6 @@ pub(super) fn rows_in_view(frame: FrameLayout) -> u16 {
     if has_side_list(frame) { frame.body.height.saturating_sub(3) } else { list_rows(frame) }
 }
 
-pub(super) fn has_side_list(frame: FrameLayout) -> bool {
-    frame.width >= WidthClass::Medium
-}
-
-/// If there is no room beside the details, the list is above them.
-pub(super) fn list_rows(frame: FrameLayout) -> u16 {
-    if frame.body.height >= 18 { 4 } else { 2 }
-}
-
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: FrameLayout) {
     let Some(groups) = &view.groups else { return };
@@ -107,11 +94,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let areas = GroupsLayout::new(&model.groups, groups, detail, frame);
     if has_side_list(frame) {
-        let title = [styled("Groups", pen.theme.bold(title_role(model, GroupsPane::List)))];
         let facts = [styled(format_group_count(model, groups), pen.theme.fg(ColorRole::Dim))];
-        let border = border_role(model, GroupsPane::List);
-        let inside = pen.draw_border(areas.list, pen.theme.fg(border), false, &title, &facts);
-        let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
+        let inside = pen.draw_pane(areas.list, "Groups", &facts, model.groups.pane == GroupsPane::List);
         // The groups come first, and the transactions get the rows below.
         let free = inside.height.saturating_sub(1 + u16::try_from(groups.rows.len()).unwrap_or(u16::MAX));
         let below = transactions::height(groups).min(free);
@@ -125,15 +109,6 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         draw_list(pen, model, groups, areas.list);
         draw_narrow_detail(pen, model, view, detail, areas);
     }
-}
-
-/// The border of a pane shows whether it gets the keys.
-fn border_role(model: &Model, pane: GroupsPane) -> ColorRole {
-    if model.groups.pane == pane { ColorRole::Focus } else { ColorRole::Line }
-}
-
-fn title_role(model: &Model, pane: GroupsPane) -> ColorRole {
-    if model.groups.pane == pane { ColorRole::Focus } else { ColorRole::Text }
 }
 
 /// The number of groups, or the filter with the number of matches.
@@ -174,12 +149,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, 
         ("A group appears as soon as a client joins it or commits an offset:", theme.fg(ColorRole::Dim)),
         (reader.as_str(), theme.fg(ColorRole::Client)),
     ];
-    let mut y = body.y + body.height.saturating_sub(5) / 2;
-    for (text, style) in lines {
-        let x = body.x + body.width.saturating_sub(width(text)) / 2;
-        pen.text(x, y, body.width, text, style);
-        y += 2;
-    }
+    pen.centred_lines(body, lines);
 }
 
 fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) {
@@ -203,11 +173,6 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) 
         return pen.more_line(area.x + 3, area.bottom().saturating_sub(1), area.width, shown.below);
     }
     draw_lag_histories(pen, groups, shown.first.saturating_sub(groups.first_row), area);
-}
-
-/// The visible groups, with the selected one among them.
-pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleRange {
-    visible_range(groups.first_row, groups.selected_index, available, groups.total)
 }
 
 /// The lag of the last minute below the list, where there is room.
@@ -240,8 +205,7 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.set_background(area, Background::Raised);
-        pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+        pen.draw_selection(area, area.x, y, Background::Raised);
     }
     let (glyph, role, word) = if row.is_stuck { STUCK } else { state_mark(row.state) };
     pen.text(area.x + 1, y, 1, glyph, theme.bold(role));
@@ -260,15 +224,9 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
 /// The detail with borders: state, members, lag, rebalances, or the selected member.
 fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
     let theme = pen.theme;
-    let panel = |pen: &mut Pen<'_>, outside: Rect, pane: Option<GroupsPane>, title: &str, facts: &[StyledText<'_>]| {
-        let (line, name) =
-            pane.map_or((ColorRole::Line, ColorRole::Text), |pane| (border_role(model, pane), title_role(model, pane)));
-        let title = [styled(title.to_owned(), theme.bold(name))];
-        let inside = pen.draw_border(outside, theme.fg(line), false, &title, facts);
-        Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside }
-    };
+    let (on_members, on_lags) = (model.groups.pane == GroupsPane::Members, model.groups.pane == GroupsPane::Partitions);
     let facts = group_summary(pen, group, areas.state.width >= 90);
-    let inside = panel(pen, areas.state, None, &group.name, &facts);
+    let inside = pen.draw_pane(areas.state, &group.name, &facts, false);
     draw_state_machine(pen, view, group, inside);
     let has_tasks = tasks::has_tasks(group);
     let legend = match has_tasks {
@@ -277,25 +235,25 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
         false => format!("{ASSIGNED} reads  {REVOKING} pauses or gives back  {PENDING} will read"),
     };
     let legend = [styled(legend, theme.fg(ColorRole::Dim))];
-    let inside =
-        panel(pen, areas.members, Some(GroupsPane::Members), if has_tasks { "Tasks" } else { "Assignment" }, &legend);
+    let inside = pen.draw_pane(areas.members, if has_tasks { "Tasks" } else { "Assignment" }, &legend, on_members);
     draw_assignment(pen, model, view, group, inside);
     if areas.lags.height > 0 && group.is_share() {
         let facts = share_group::legend(pen);
-        let inside = panel(pen, areas.lags, Some(GroupsPane::Partitions), "Records", &facts);
+        let inside = pen.draw_pane(areas.lags, "Records", &facts, on_lags);
         share_group::draw(pen, model, view, group, inside);
     } else if areas.lags.height > 0 {
         let facts = [styled("committed → end", theme.fg(ColorRole::Dim))];
-        let inside = panel(pen, areas.lags, Some(GroupsPane::Partitions), "Lag per partition", &facts);
+        let inside = pen.draw_pane(areas.lags, "Lag per partition", &facts, on_lags);
         partitions::draw(pen, model, group, inside);
     }
     if areas.rebalances.height > 0 {
         let inside =
-            panel(pen, areas.rebalances, None, "Rebalances", &[styled("newest first", theme.fg(ColorRole::Dim))]);
+            pen.draw_pane(areas.rebalances, "Rebalances", &[styled("newest first", theme.fg(ColorRole::Dim))], false);
         draw_rebalances(pen, view, group, inside);
     }
     if let Some(member) = group.members.get(model.groups.member_index(group)).filter(|_| areas.member.height > 2) {
-        let inside = panel(pen, areas.member, None, &member.label(), &[styled("Esc closes", theme.fg(ColorRole::Dim))]);
+        let inside =
+            pen.draw_pane(areas.member, &member.label(), &[styled("Esc closes", theme.fg(ColorRole::Dim))], false);
         member::draw(pen, view, group, member, inside);
     }
 }
@@ -451,85 +409,16 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
         let text = if grid.shown < count { format!("{} of {all}", grid.shown) } else { all };
         pen.text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(ColorRole::Faint));
     }
-    let rows = usize::from(area.height.saturating_sub(1));
-    let selected = model.groups.member_index(group);
-    let first = AssignmentGrid::first_visible(rows, selected);
-    for (at, member) in group.members.iter().enumerate().skip(first).take(rows) {
-        let row = Rect { y: area.y + 1 + (at - first) as u16, height: 1, ..area };
-        if at + 1 - first == rows && at + 1 < group.members.len() {
-            let more = format!("and {}", plural((group.members.len() - at) as u64, "more member"));
-            pen.text(row.x, row.y, row.width, &more, theme.fg(ColorRole::Dim));
-            break;
-        }
-        if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.set_background(row, Background::Raised);
-            pen.text(row.x.saturating_sub(1), row.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
-        }
-        draw_member_row(pen, view, group, member, grid, row);
-    }
-}
-
-fn draw_member_row(
-    pen: &mut Pen<'_>,
-    view: &ClusterView,
-    group: &GroupDetail,
-    member: &GroupMember,
-    grid: AssignmentGrid,
-    row: Rect,
-) {
-    let theme = pen.theme;
     let is_paused =
         !group.reads_during_rebalance && matches!(group.state, GroupState::Preparing | GroupState::Completing);
-    let label = truncate_middle(&member.label(), grid.name_cells).into_owned();
-    pen.text(row.x, row.y, grid.name_cells, &label, theme.bold(ColorRole::Client));
-    if let Some(activity_x) = grid.activity_x {
-        let (glyph, role, word) = member_activity(view, group, member);
-        let at = pen.text(activity_x, row.y, 2, &format!("{glyph} "), theme.fg(role));
-        pen.text(
-            at,
-            row.y,
-            ACTIVITY_CELLS - 3,
-            &word,
-            theme.fg(if role == ColorRole::Sync { ColorRole::Dim } else { role }),
-        );
-    }
-    for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)) {
-        let at = grid.x + at * (grid.cells + grid.gap);
-        let (glyph, role) = assignment_mark(member, &partition.name, is_paused);
-        let marks = if glyph == glyphs::MISSING { 1 } else { grid.cells.min(8) };
-        pen.repeat(at, row.y, marks, glyph, theme.fg(role));
-    }
-}
-
-/// The width of a member's activity.
-pub(super) const ACTIVITY_CELLS: u16 = 22;
-
-/// The activity of a member: symbol, role, and words with the time since its last request.
-pub(super) fn member_activity(
-    view: &ClusterView,
-    group: &GroupDetail,
-    member: &GroupMember,
-) -> (&'static str, ColorRole, String) {
-    let Some(seen_ms) = member.last_request_ms else {
-        return (glyphs::ALIVE, ColorRole::Sync, "joined, waits".to_owned());
-    };
-    let ago_ms = view.at_ms.saturating_sub(seen_ms);
-    let ago = format_span(ago_ms);
-    if group.state == GroupState::NoCoordinator {
-        return (glyphs::STARTING, ColorRole::Lag, format!("unheard for {ago}"));
-    }
-    // Clients send three heartbeats per session timeout (`heartbeat.interval.ms`), or more.
-    if ago_ms > member.session_timeout_ms / 2 {
-        return (glyphs::STARTING, ColorRole::Lag, format!("silent for {ago}"));
-    }
-    if member.throttle_ms > 0 && group.state == GroupState::Stable {
-        return (glyphs::SLOW, ColorRole::Lag, format!("throttled {}", format_span(member.throttle_ms)));
-    }
-    match group.state {
-        GroupState::Preparing => (glyphs::STARTING, ColorRole::Lag, "has not joined".to_owned()),
-        GroupState::Completing => (glyphs::ALIVE, ColorRole::Sync, "joined".to_owned()),
-        _ => (glyphs::ALIVE, ColorRole::Sync, format!("seen {ago} ago")),
-    }
+    let rows = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
+    member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
+        for (at, partition) in (0..).zip(group.partitions.iter().take(grid.shown)) {
+            let (glyph, role) = assignment_mark(member, &partition.name, is_paused);
+            let marks = if glyph == glyphs::MISSING { 1 } else { grid.cells.min(8) };
+            pen.repeat(grid.x + at * (grid.cells + grid.gap), y, marks, glyph, theme.fg(role));
+        }
+    });
 }
 
 /// The names of the topics, each above its first partition, if there is room before the next one.

@@ -1,13 +1,12 @@
 //! The list of lessons, in their order.
 
 use super::LearnScreen;
-use super::view::fit_title;
 use crate::glyphs;
 use crate::layout::{FrameLayout, WidthClass};
 use crate::list::{VisibleRange, index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::plural;
-use crate::pen::{Pen, styled, wrap};
+use crate::pen::{Pen, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{Background, ColorRole};
 use kafkarium_lessons::lessons as all;
@@ -58,7 +57,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: FrameLayout) 
     if lessons.is_empty() {
         let text = format!("No lesson is about “{}”.", screen.list.active_filter().trim());
         let at = pen.text(list.x + 1, list.y, list.width, &text, theme.fg(ColorRole::Text));
-        let keys = [styled("  Esc", theme.bold(ColorRole::Focus)), styled(" shows all", theme.fg(ColorRole::Dim))];
+        let keys = theme.key_hint("  Esc", " shows all");
         pen.styled_text(at, list.y, list.right().saturating_sub(at), &keys);
         return;
     }
@@ -67,8 +66,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: FrameLayout) 
     for ((index, lesson), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
         let is_selected = selected == Some(&lesson.name);
         if is_selected {
-            pen.set_background(Rect { y, height: 1, ..list }, Background::Selection);
-            pen.text(list.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_selection(list, list.x, y, Background::Selection);
         }
         let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };
@@ -122,7 +120,7 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
     if !is_short {
         line(pen, "", ColorRole::Text);
         for (at, scene) in lesson.scenes.iter().enumerate() {
-            line(pen, &fit_title(&format!("{}  {}", at + 1, scene.title), area.width), ColorRole::Dim);
+            line(pen, &truncate_middle(&format!("{}  {}", at + 1, scene.title), area.width), ColorRole::Dim);
         }
         line(pen, "", ColorRole::Text);
         let world = format!(
@@ -133,7 +131,7 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
         line(pen, "", ColorRole::Text);
     }
     if y < area.bottom() {
-        let keys = [styled(glyphs::ENTER, theme.bold(ColorRole::Focus)), styled(" reads it", theme.fg(ColorRole::Dim))];
+        let keys = theme.key_hint(glyphs::ENTER, " reads it");
         pen.styled_text(area.x, y, area.width, &keys);
     }
 }

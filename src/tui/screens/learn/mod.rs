@@ -17,21 +17,15 @@ pub use view::{screen_for_focus, stage_frame};
 pub(crate) use update::open;
 pub(crate) use view::draw_headline;
 
-use super::{Screen, ScreenSpec, defaults, wire};
+use super::{Screen, ScreenSpec, wire};
 use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Learn",
-    tab: key("9", "lessons", |model| {
-        model.screen = Screen::Learn;
-        Vec::new()
-    })
-    .runs(&["learn"]),
+    tab: key("9", "lessons", |model| super::show(model, Screen::Learn)).runs(&["learn"]),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
     request: |model, want| {
         if model.view.lesson.is_some() {
             (model.displayed_screen().parts().request)(model, want);
@@ -46,8 +40,7 @@ pub const PARTS: ScreenSpec = ScreenSpec {
     filter_prompt: list::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

@@ -279,8 +279,7 @@ fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) 
         _ => &others[..],
     };
     for (key, word) in shown {
-        row.push(styled(format!("  {key}"), theme.bold(ColorRole::Focus)));
-        row.push(styled(format!(" {word}"), theme.fg(ColorRole::Dim)));
+        row.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
     }
     pen.styled_text(area.x, y, area.width, &row);
     let state = if lesson.is_waiting() {

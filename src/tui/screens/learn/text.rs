@@ -15,7 +15,7 @@ use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
 /// The most rows of a command's output; the text has the important parts.
 const OUTPUT_ROWS: usize = 12;
 /// Longer lines are hard to read.
-pub const MAX_WIDTH: u16 = 60;
+pub(crate) const MAX_WIDTH: u16 = 60;
 
 /// The text of a lesson, in rows.
 #[derive(Debug, Clone, Default)]
@@ -30,7 +30,7 @@ pub struct LessonText {
 }
 
 /// The letter of a choice: `a`.
-pub fn choice_letter(index: usize) -> char {
+pub(crate) fn choice_letter(index: usize) -> char {
     char::from(b'a' + u8::try_from(index.min(25)).unwrap_or(25))
 }
 

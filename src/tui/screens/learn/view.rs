@@ -16,14 +16,14 @@
 
 use super::text::{self, LessonText};
 use super::{activity, keys, list};
-use crate::draw::draw_confirm_hint;
 use crate::glyphs;
 use crate::keymap::KeyTable;
 use crate::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::model::Model;
 use crate::numbers::{format_time, plural};
-use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::screens::Screen;
+use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{Background, ColorRole};
 use crate::widgets::hints::HintRow;
 use kafkarium_observer::lesson_model::{LessonFocus, ShownPart};
@@ -103,9 +103,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let layout = layout(frame, lesson.lesson.scenes.len());
     if frame.width > WidthClass::Narrow {
-        let title = [styled(lesson.lesson.title.as_str(), pen.theme.bold(ColorRole::Focus))];
-        let border = pen.theme.fg(ColorRole::Focus);
-        pen.draw_border(layout.panel, border, false, &title, &[]);
+        pen.draw_pane(layout.panel, &lesson.lesson.title, &[], true);
         draw_steps(pen, lesson, layout.steps);
     }
     draw_text(pen, lesson, model.learn.scroll, layout.text);
@@ -137,14 +135,12 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
     let below = text.rows.len().saturating_sub(scroll + usize::from(area.height));
     for ((at, row), y) in text.rows.iter().enumerate().skip(scroll).zip(area.y..area.bottom()) {
         if text.chosen.is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at)) {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, pen.theme.fg(ColorRole::Focus));
+            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
         }
         pen.styled_text(area.x, y, area.width, row);
     }
     if below > 0 {
-        let more =
-            [styled(glyphs::ENTER, pen.theme.bold(ColorRole::Focus)), styled(" more ", pen.theme.fg(ColorRole::Dim))];
+        let more = pen.theme.key_hint(glyphs::ENTER, " more ");
         let y = area.bottom().saturating_sub(1);
         pen.clear(Rect { y, height: 1, ..area }, Background::Canvas);
         pen.styled_text(area.x, y, area.width, &more);
@@ -249,11 +245,6 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
         hints.insert(0, (letters, "predict"));
     }
     row.draw_keys(pen, &hints);
-}
-
-/// A title that fits.
-pub(super) fn fit_title(text: &str, cells: u16) -> String {
-    if width(text) <= cells { text.to_owned() } else { truncate_middle(text, cells).into_owned() }
 }
 
 #[cfg(test)]

@@ -44,12 +44,12 @@ impl Votes {
     }
 
     /// The choice that is being counted.
-    pub fn counting(&self, lesson: &LessonView) -> Option<usize> {
+    pub(crate) fn counting(&self, lesson: &LessonView) -> Option<usize> {
         self.counting.filter(|counting| counting.question == question_key(lesson)).map(|counting| counting.choice)
     }
 
     /// A key at a question with this many choices; `None` if it is not for the count.
-    pub fn on_key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
+    pub(crate) fn on_key(&mut self, lesson: &LessonView, choices: usize, code: KeyCode) -> Option<Vec<Cmd>> {
         let question = question_key(lesson);
         let choice = self.counting(lesson);
         let to = match (choice, code) {

@@ -3,12 +3,11 @@
 use super::update;
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
-    help_only, hint_only, key,
+    help_only, key, pause_hint_at,
 };
 use crate::layout::WidthClass;
 use crate::model::Model;
 use crate::update::changes;
-use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -32,7 +31,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     CONSUME,
     NEW_TOPIC,
     DELETE_TOPIC,
-    hint_only("Space", 9, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(9),
     key("Esc", "", update::go_back).hint(10, "Esc", |_| "back"),
 ];
 

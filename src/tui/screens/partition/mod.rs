@@ -2,6 +2,7 @@
 
 mod help;
 mod keys;
+mod layout;
 mod state;
 mod tables;
 mod tracks;
@@ -13,7 +14,7 @@ pub use state::PartitionScreen;
 
 pub(crate) use update::{on_view, open, open_at, update_axis};
 
-use super::{ScreenSpec, defaults};
+use super::ScreenSpec;
 use crate::keymap::{KeyTable, key};
 use crate::layout::TimelineShare;
 use crate::model::Model;
@@ -29,15 +30,12 @@ pub const PARTS: ScreenSpec = ScreenSpec {
     request: |model, want| want.partition_detail = detail_request(model),
     on_view,
     on_cluster_change: |model| model.partition = PartitionScreen::default(),
-    on_key: defaults::on_key,
-    on_paste: defaults::on_paste,
-    filter_prompt: defaults::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
     on_wheel: update::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };
 
 /// The visible range of offsets.

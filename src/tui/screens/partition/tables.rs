@@ -2,7 +2,6 @@
 //!
 //! Invariant: a list that is cut names its length.
 
-use super::view::join_brokers;
 use crate::glyphs;
 use crate::layout::{FrameLayout, WidthClass};
 use crate::numbers::{UNKNOWN, format_offset, plural};
@@ -38,7 +37,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, xray: &PartitionDetailView, pane: u8, area
 fn draw_heading(pen: &mut Pen<'_>, area: Rect, title: &str, facts: &str) -> Rect {
     let theme = pen.theme;
     let facts = [styled(facts.to_owned(), theme.fg(ColorRole::Dim))];
-    pen.draw_rule(area.x, area.right(), area.y, &[styled(title.to_owned(), theme.bold(ColorRole::Text))], &facts);
+    pen.draw_heading(area, area.y, title.to_owned(), &facts);
     Rect { y: area.y + 1, height: area.height - 1, ..area }
 }
 
@@ -222,6 +221,11 @@ fn transaction_status(producer: &ProducerDetailView, cells: u16) -> (String, Col
         (Some(id), None) => (format!("{id}, none open"), ColorRole::Dim),
         (None, None) => ("– idempotent".to_owned(), ColorRole::Dim),
     }
+}
+
+pub(super) fn join_brokers(brokers: &[BrokerId]) -> String {
+    let ids: Vec<String> = brokers.iter().map(ToString::to_string).collect();
+    if ids.is_empty() { "none".to_owned() } else { ids.join(", ") }
 }
 
 #[cfg(test)]

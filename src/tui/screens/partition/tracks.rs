@@ -4,7 +4,7 @@
 //! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
 //! unknown epochs have none.
 
-use super::view::{PartitionLayout, ReplicaTrack, name_width, selected_replica};
+use super::layout::{PartitionLayout, ReplicaTrack, name_width, selected_replica};
 use crate::glyphs;
 use crate::layout::{FrameLayout, WidthClass};
 use crate::model::Model;

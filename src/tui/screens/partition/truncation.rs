@@ -3,11 +3,10 @@
 //! Invariant: the present step is highlighted by border, symbol and text. The bars are a sketch with fixed proportions;
 //! the numbers in the text are those of the partition.
 
-use super::view::format_record_count;
 use crate::glyphs;
 use crate::layout::{FrameLayout, WidthClass};
-use crate::numbers::format_offset;
-use crate::pen::{Pen, styled, wrap};
+use crate::numbers::{format_offset, plural};
+use crate::pen::{Pen, styled};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{PartitionDetailView, Truncation, TruncationStage};
 use ratatui::layout::Rect;
@@ -59,7 +58,7 @@ fn step_text(frame: u8, truncation: &Truncation) -> String {
         1 => format!(
             "Broker {} wrote {} in {old}. No replica copied them.",
             truncation.broker,
-            format_record_count(truncation)
+            plural(truncation.records(), "record")
         ),
         2 => {
             let (at, to) = (format_offset(truncation.from), format_offset(truncation.to));
@@ -116,7 +115,5 @@ fn draw_step(
     }
     let from = y + 1 + u16::from(is_spacious);
     let style = theme.fg(if is_lit { ColorRole::Text } else { ColorRole::Dim });
-    for (line, y) in wrap(&step_text(frame, truncation), inside.width).into_iter().zip(from..inside.bottom()) {
-        pen.text(inside.x, y, inside.width, &line, style);
-    }
+    pen.paragraph(inside, from, &step_text(frame, truncation), style);
 }

@@ -3,6 +3,7 @@
 //! Invariants: the selected partition and broker are those of the Cluster screen. The start and the scale of the axis
 //! are computed from the newest view, once for each.
 
+use super::layout::{current_layout, selected_replica};
 use super::view::{self, Hit};
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
@@ -117,7 +118,7 @@ fn select_replica(model: &mut Model, to: ListMove) -> Vec<Cmd> {
     let Some(xray) = snapshot.partition_detail.as_deref().filter(|xray| !xray.replicas.is_empty()) else {
         return Vec::new();
     };
-    let next = view::selected_replica(model, xray).map_or(0, |now| to.apply(now, xray.replicas.len(), 1));
+    let next = selected_replica(model, xray).map_or(0, |now| to.apply(now, xray.replicas.len(), 1));
     model.cluster.broker = Some(xray.replicas[next].broker);
     changes::preview_selected(model)
 }
@@ -193,7 +194,7 @@ pub(crate) fn update_axis(model: &mut Model) {
     if model.cluster.list.selected.as_ref() != Some(&xray.name) {
         return;
     }
-    let cells = view::current_layout(model, xray, frame).cells;
+    let cells = current_layout(model, xray, frame).cells;
     model.partition.cells = cells;
     model.partition.per_cell = match model.partition.zoom {
         Some(zoom) => zoom,

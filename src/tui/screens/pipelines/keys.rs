@@ -1,8 +1,8 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
-use crate::widgets::hints::space_hint;
+use crate::keymap::{KeyBinding, Requirement, help_only, key, pause_hint_at};
+use crate::screens::back_to_cluster;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -19,6 +19,6 @@ pub(super) const KEYS: &[KeyBinding] = &[
         update::tap_hint,
     ),
     key("/", "search", update::search).overriding().hint(5, "/", |_| "find"),
-    hint_only("Space", 6, |model| space_hint(&model.view)).needs(Requirement::Pause),
-    key("Esc", "", update::go_back).hint(7, "Esc", |_| "cluster"),
+    pause_hint_at(6),
+    key("Esc", "", back_to_cluster).hint(7, "Esc", |_| "cluster"),
 ];

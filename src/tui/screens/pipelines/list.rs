@@ -10,14 +10,13 @@
 
 use super::PipelineNode;
 use super::layout::{GraphLayout, NodeSlot};
-use super::view::active_tap;
+use super::records::active_tap;
 use super::{details, records};
-use crate::glyphs;
 use crate::layout::FrameLayout;
 use crate::list::{VisibleRange, visible_range};
 use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
-use crate::pen::{Pen, styled, truncate_middle};
+use crate::pen::{Pen, truncate_middle};
 use crate::theme::{Background, ColorRole};
 use kafkarium_observer::view::{ClusterView, PipelineEdge, Pipelines};
 use ratatui::layout::Rect;
@@ -134,8 +133,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
     for row in rows.iter().skip(shown.first).take(shown.count) {
         let is_selected = row.node == *selected;
         if is_selected {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-            pen.text(area.x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_selection(area, area.x, y, Background::Selection);
         }
         let (glyph, role) = details::node_mark(pipelines, &row.node);
         let x = area.x + 1 + 2 * row.depth.min(6);
@@ -166,13 +164,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
     y += u16::from(shown.below > 0);
     let below = Rect { y, height: area.bottom().saturating_sub(y), ..area };
     if below.height > 1 {
-        pen.draw_rule(
-            below.x,
-            below.right(),
-            below.y,
-            &[styled(selected.name().to_string(), theme.bold(ColorRole::Text))],
-            &[],
-        );
+        pen.draw_heading(below, below.y, selected.name().to_string(), &[]);
         let inside = Rect { y: below.y + 1, height: below.height - 1, ..below };
         match active_tap(model, selected) {
             Some((tapping, name)) => records::draw(pen, view, tapping, name, inside),

@@ -16,7 +16,7 @@ pub use state::{PipelineNode, PipelinesScreen, TapRequest, TapState};
 
 pub(crate) use update::{on_records, request_records};
 
-use super::{Screen, ScreenSpec, defaults};
+use super::{Screen, ScreenSpec};
 use crate::keymap::{KeyTable, key};
 use crate::layout::TimelineShare;
 
@@ -26,23 +26,18 @@ const SAMPLES: usize = 16;
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Pipelines",
-    tab: key("8", "pipelines", |model| {
-        model.screen = Screen::Pipelines;
-        Vec::new()
-    }),
+    tab: key("8", "pipelines", |model| super::show(model, Screen::Pipelines)),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
     share: TimelineShare::Less,
     request: |_, want| want.pipelines = Some(SAMPLES),
-    on_view: defaults::on_view,
     on_cluster_change: |model| model.pipelines = PipelinesScreen::default(),
     on_key: update::on_key,
     on_paste: |model, text| model.pipelines.search.on_paste(text),
-    filter_prompt: view::filter_prompt,
+    filter_prompt: update::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
     headline: headline::for_pipelines,
     draw: view::draw,
-    draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

@@ -4,9 +4,11 @@
 //!
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
+use super::PipelineNode;
 use super::state::TapState;
-use crate::pen::{Pen, truncate_middle, truncate_words, width, wrap};
-use crate::screens::records::{format_timestamp, to_single_line};
+use crate::model::Model;
+use crate::pen::{Pen, to_single_line, truncate_middle, truncate_words, width};
+use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
 use kafkarium_observer::pipelines::record_pairs::{RecordPair, RecordSample, SampledRecord};
@@ -50,9 +52,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, tapping: &TapState, na
 }
 
 fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
-    for (line, y) in wrap(text, area.width).iter().zip(area.y..area.bottom()) {
-        pen.text(area.x, y, area.width, line, pen.theme.fg(role));
-    }
+    pen.paragraph(area, area.y, text, pen.theme.fg(role));
 }
 
 fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &RecordSample, area: Rect) {
@@ -146,6 +146,12 @@ fn format_field(name: &str, value: &Value) -> String {
 fn format_value(value: Option<&str>) -> String {
     let Some(value) = value else { return "– tombstone".to_owned() };
     to_single_line(&json::format_inline(value).unwrap_or_else(|| value.to_owned()))
+}
+
+/// The application whose records are shown, if any. The past has none.
+pub(super) fn active_tap<'a>(model: &'a Model, selected: &'a PipelineNode) -> Option<(&'a TapState, &'a str)> {
+    let PipelineNode::Application(name) = selected else { return None };
+    model.pipelines.tap_state.as_ref().filter(|_| model.past.is_none()).map(|tapping| (tapping, &**name))
 }
 
 #[cfg(test)]

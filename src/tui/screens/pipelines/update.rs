@@ -10,9 +10,8 @@ use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{Click, Screen, records};
+use crate::screens::{Click, FilterPrompt, Screen, records};
 use crate::search::matches_search;
-use crate::update::dismiss;
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
 
@@ -193,19 +192,11 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 }
 
 /// The items whose name contains the typed text; none without a text.
-pub(super) fn search_matches(model: &Model) -> Vec<PipelineNode> {
+fn search_matches(model: &Model) -> Vec<PipelineNode> {
     let filter = model.pipelines.search.active_filter().trim();
     let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
     let nodes = list::rows(&GraphLayout::new(pipelines)).into_iter().map(|row| row.node);
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
-}
-
-/// Back to the cluster.
-pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if !dismiss(model) {
-        model.screen = Screen::Cluster;
-    }
-    Vec::new()
 }
 
 /// A click selects; a double click opens.
@@ -221,4 +212,10 @@ pub(super) fn on_click(model: &mut Model, frame: FrameLayout, click: Click) -> O
     };
     model.pipelines.chosen = Some(found?);
     Some(if click.is_double { open_selected(model) } else { Vec::new() })
+}
+
+/// The search, while the user types it.
+pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
+    let input = model.pipelines.search.filter_input.as_ref()?;
+    Some(FilterPrompt { input, match_count: search_matches(model).len(), escape_hint: " close" })
 }

@@ -10,17 +10,15 @@
 
 use super::canvas::{self, BoxGrid};
 use super::layout::GraphLayout;
-use super::{PipelineNode, TapState, details, keys, list, records, update};
+use super::records::active_tap;
+use super::{PipelineNode, details, list, records};
 use crate::glyphs;
-use crate::keymap::KeyTable;
 use crate::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
-use crate::widgets::hints::HintRow;
-use crate::widgets::sparkline;
-use kafkarium_observer::view::{ClusterView, PartitionSeverity, Pipelines};
+use crate::widgets::{mark, sparkline};
+use kafkarium_observer::view::{ClusterView, Pipelines};
 use ratatui::layout::Rect;
 
 /// Whether there is only room for a list.
@@ -60,38 +58,24 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let plan = GraphLayout::new(pipelines);
     let grid = BoxGrid::new(&plan, graph_area(frame), Some(&selected));
     let (panel, left, right) = panels(frame);
-    let title = [styled("Producers and consumers", theme.bold(ColorRole::Focus))];
-    pen.draw_border(panel, theme.fg(ColorRole::Focus), false, &title, &hidden_summary(pen, &plan, &grid));
+    pen.draw_pane(panel, "Producers and consumers", &hidden_summary(pen, &plan, &grid), true);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
     for place in &plan.slots {
         if let (Some(node), Some(cells)) = (&place.node, grid.box_area(place)) {
             draw_node(pen, pipelines, &plan, node, cells, *node == selected);
         }
     }
-    let inside = |area: Rect| Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area };
-    let title = [styled(selected.name().to_string(), theme.bold(ColorRole::Text))];
     let facts = [styled(details::node_kind(pipelines, &selected), theme.fg(ColorRole::Dim))];
-    let area = pen.draw_border(left, theme.fg(ColorRole::Line), false, &title, &facts);
-    details::draw(pen, view, pipelines, &selected, inside(area));
+    let inside = pen.draw_pane(left, selected.name(), &facts, false);
+    details::draw(pen, view, pipelines, &selected, inside);
     if let Some((tapping, name)) = active_tap(model, &selected) {
-        let title = [styled(format!("Records passing {name}"), theme.bold(ColorRole::Text))];
-        let available = right.width.saturating_sub(width(name) + 24);
-        let facts = [styled(
-            truncate_middle(&records::format_topics(tapping, name), available).into_owned(),
-            theme.fg(ColorRole::Dim),
-        )];
-        let area = pen.draw_border(right, theme.fg(ColorRole::Line), false, &title, &facts);
-        return records::draw(pen, view, tapping, name, inside(area));
+        let (topics, available) = (records::format_topics(tapping, name), right.width.saturating_sub(width(name) + 24));
+        let facts = [styled(truncate_middle(&topics, available), theme.fg(ColorRole::Dim))];
+        let inside = pen.draw_pane(right, &format!("Records passing {name}"), &facts, false);
+        return records::draw(pen, view, tapping, name, inside);
     }
-    let title = [styled("What passes", theme.bold(ColorRole::Text))];
-    let area = pen.draw_border(right, theme.fg(ColorRole::Line), false, &title, &[]);
-    details::draw_traffic(pen, pipelines, &selected, inside(area));
-}
-
-/// The application whose records are shown, if any. The past has none.
-pub(super) fn active_tap<'a>(model: &'a Model, selected: &'a PipelineNode) -> Option<(&'a TapState, &'a str)> {
-    let PipelineNode::Application(name) = selected else { return None };
-    model.pipelines.tap_state.as_ref().filter(|_| model.past.is_none()).map(|tapping| (tapping, &**name))
+    let inside = pen.draw_pane(right, "What passes", &[], false);
+    details::draw_traffic(pen, pipelines, &selected, inside);
 }
 
 /// The items that are not visible.
@@ -134,7 +118,7 @@ fn draw_node(
         PipelineNode::Topic(name) => pipelines.topics.iter().find(|topic| topic.name == *name),
         PipelineNode::Application(_) => None,
     };
-    let health = topic.map(|topic| severity_mark(topic.severity));
+    let health = topic.map(|topic| mark::for_severity(topic.severity)).map(|mark| (mark.glyph, mark.role));
     if let Some((_, role)) = health.filter(|_| !is_selected) {
         // Topics store data.
         for y in inside.y..inside.bottom() {
@@ -178,15 +162,6 @@ fn draw_node(
     }
 }
 
-fn severity_mark(severity: PartitionSeverity) -> (&'static str, ColorRole) {
-    match severity {
-        PartitionSeverity::Healthy => (glyphs::ALIVE, ColorRole::Sync),
-        PartitionSeverity::MissingCopy => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
-        PartitionSeverity::Stalled => (glyphs::ATTENTION, ColorRole::Lag),
-        PartitionSeverity::NoLeader => (glyphs::DEAD, ColorRole::Dead),
-    }
-}
-
 fn is_application_node(pipelines: &Pipelines, application: usize, node: &PipelineNode) -> bool {
     pipelines.applications.get(application).is_some_and(|one| *node == PipelineNode::Application(one.name.clone()))
 }
@@ -203,15 +178,4 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     for (line, y) in lines.into_iter().zip(body.y + body.height / 3..) {
         pen.centred(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
     }
-}
-
-/// The search, while the user types it.
-pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
-    let input = model.pipelines.search.filter_input.as_ref()?;
-    Some(FilterPrompt { input, match_count: update::search_matches(model).len(), escape_hint: " close" })
-}
-
-/// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

@@ -1,9 +1,8 @@
 //! The keys of the SQL editor.
 
 use super::update;
-use crate::keymap::{KeyBinding, Requirement, help_only, hint_only, key};
+use crate::keymap::{KeyBinding, help_only, key, pause_hint_at};
 use crate::model::Model;
-use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -15,7 +14,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key("s", "save the query", update::prompt_save).hint(4, "s", |_| "save"),
     key("o", "open a saved query", update::list_saved).hint(5, "o", |_| "open"),
     key("y", "copy the result, for a spreadsheet", update::copy_result).overriding().hint(6, "y", |_| "copy"),
-    hint_only("Space", 7, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(7),
     key("Esc", "", update::go_back).hint(8, "Esc", |_| "topics"),
 ];
 

@@ -11,27 +11,21 @@ pub use state::QueryScreen;
 
 pub(crate) use update::{open, open_and_run, open_saved_menu, run_saved};
 
-use super::{ScreenSpec, defaults, topics};
+use super::ScreenSpec;
 use crate::keymap::KeyTable;
-use crate::layout::TimelineShare;
 
 /// The parts of a screen; it has no tab of its own.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "SQL",
-    tab: topics::PARTS.tab,
+    tab: super::Screen::Topics.parts().tab,
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
-    request: |_, _| {},
-    on_view: defaults::on_view,
     on_cluster_change: |model| model.query = None,
     on_key: update::on_key,
     on_paste: update::on_paste,
-    filter_prompt: defaults::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

@@ -5,15 +5,15 @@
 use super::completion::{Suggestions, quote_table_name};
 use super::state::QueryScreen;
 use super::view::rows_in_view;
-use crate::headline::HeadlineLevel;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{self, menu::MenuItem};
+use crate::overlays::menu::MenuItem;
 use crate::screens::{Click, Screen};
-use crate::update::{changes, dismiss, show_toast, time};
+use crate::text_input::{edit_input, insert_text};
+use crate::update::{changes, dismiss, refuse, time};
 use kafkarium_observer::view::{ReadRequest, TailStart};
 use tui_input::Input;
 
@@ -48,9 +48,7 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
         return Vec::new();
     }
     if !model.view.host.can.sql {
-        let text = "SQL does not work on this cluster: no client can connect to it.".to_owned();
-        show_toast(model, HeadlineLevel::Notice, text, String::new());
-        return Vec::new();
+        return refuse(model, "SQL does not work on this cluster: no client can connect to it.");
     }
     model.screen = Screen::Topics;
     model.query = Some(QueryScreen::new(topic, sql));
@@ -162,7 +160,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
                 return Some(vec![cmd]);
             }
             _ => {
-                overlays::edit_input(name, key);
+                edit_input(name, key);
             }
         }
         return Some(Vec::new());
@@ -177,12 +175,12 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
             query.input = Input::new(query.last_sql.clone());
             query.is_typing = false;
         }
-        KeyCode::Enter if begins_line => overlays::insert_text(&mut query.input, "\n"),
+        KeyCode::Enter if begins_line => insert_text(&mut query.input, "\n"),
         KeyCode::Enter => return Some(run_query(model)),
         KeyCode::Tab => accept_suggestion(query),
         KeyCode::Up | KeyCode::Down => move_cursor_line(query, key.code == KeyCode::Down),
         _ => {
-            if overlays::edit_input(&mut query.input, key) {
+            if edit_input(&mut query.input, key) {
                 return Some(request_topics(query));
             }
         }
@@ -228,17 +226,16 @@ fn move_cursor_line(query: &mut QueryScreen, down: bool) {
 pub(super) fn on_paste(model: &mut Model, text: &str) {
     let Some(query) = &mut model.query else { return };
     if let Some(name) = &mut query.save_name {
-        return overlays::insert_text(name, text.lines().next().unwrap_or_default());
+        return insert_text(name, text.lines().next().unwrap_or_default());
     }
     query.is_typing = true;
-    overlays::insert_text(&mut query.input, &text.replace('\t', " "));
+    insert_text(&mut query.input, &text.replace('\t', " "));
 }
 
 /// Opens a menu with the saved queries.
 pub(crate) fn open_saved_menu(model: &mut Model, names: &[String]) -> Vec<Cmd> {
     if names.is_empty() {
-        show_toast(model, HeadlineLevel::Notice, "No query is saved yet: s saves this one.".to_owned(), String::new());
-        return Vec::new();
+        return refuse(model, "No query is saved yet: s saves this one.");
     }
     // Only nine have a digit. The arrow keys select the others.
     let keys = ('1'..='9').chain(std::iter::repeat(' '));

@@ -201,8 +201,7 @@ fn draw_table(pen: &mut Pen<'_>, query: &QueryScreen, result: &SqlResult, area: 
     pen.more_line(area.x, area.bottom().saturating_sub(1), area.width, in_sight.below);
     for (y, (index, _)) in (area.y + 1..).zip(shown.clone()) {
         if index == chosen {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
         }
     }
     let mut x = area.x;

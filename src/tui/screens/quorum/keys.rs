@@ -3,11 +3,11 @@
 use super::update;
 use crate::keymap::{
     CONSUME, CUT, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND, help_only,
-    hint_only, key,
+    hint_only, key, pause_hint_at,
 };
 use crate::model::Model;
+use crate::screens::back_to_cluster;
 use crate::update::open_help;
-use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -27,9 +27,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
     CONSUME,
     NEW_TOPIC,
     key("/", "search the help", open_help).overriding(),
-    hint_only("Space", 7, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(7),
     hint_only("[ ]", 8, |_| "±1 s").needs(Requirement::Rewind),
-    key("Esc", "", update::go_back).hint(9, "Esc", |_| "cluster"),
+    key("Esc", "", back_to_cluster).hint(9, "Esc", |_| "cluster"),
 ];
 
 fn toggle_votes_hint(model: &Model) -> &'static str {

@@ -3,7 +3,6 @@
 //! Invariants: a column is the same offset in every row. The white line is the highest known high watermark. A log has
 //! no colour where it has no records.
 
-use super::view::replica_mark;
 use crate::glyphs;
 use crate::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::numbers::{format_offset, plural};
@@ -132,7 +131,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: La
     let long = format!("{newest}   {rule}");
     let facts = if width(&long) + 20 <= area.width { long } else { newest };
     let facts = [styled(facts, theme.fg(ColorRole::Dim))];
-    pen.draw_rule(area.x, area.right(), area.y, &[styled("Metadata log", theme.bold(ColorRole::Text))], &facts);
+    pen.draw_heading(area, area.y, "Metadata log", &facts);
     let mut y = area.y + 1;
     if bordered || area.height as usize > shape.lanes + 1 {
         draw_ruler(pen, axis, y);
@@ -331,4 +330,22 @@ fn replica_notes(replica: &QuorumReplica, quorum: &QuorumView, role: ColorRole) 
         notes.push((format!("snapshot {}", format_offset(end)), ColorRole::Dim));
     }
     notes
+}
+
+/// The symbol, role and word of a broker.
+pub(super) fn replica_mark(replica: &QuorumReplica) -> (&'static str, ColorRole, &'static str) {
+    match (replica.reach, replica.state) {
+        (QuorumReach::Down, _) => (glyphs::DEAD, ColorRole::Dead, "down"),
+        (QuorumReach::Suspended, _) => (glyphs::HALTED, ColorRole::Lag, "suspended"),
+        (_, QuorumState::Unknown) => (glyphs::STARTING, ColorRole::Lag, "starting"),
+        (QuorumReach::Minority, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Dead, "cut off"),
+        (QuorumReach::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),
+        (_, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
+        (_, QuorumState::Candidate) => (glyphs::VOTER, ColorRole::Lead, "candidate"),
+        (_, QuorumState::Prospective) => (glyphs::VOTER, ColorRole::Lead, "asks first"),
+        (_, QuorumState::Follower) => (glyphs::ALIVE, ColorRole::Sync, "follows"),
+        (_, QuorumState::Observer) => (glyphs::ALIVE, ColorRole::Sync, "observes"),
+        (_, QuorumState::Unattached) => (glyphs::OUT_OF_SYNC, ColorRole::Lag, "knows no leader"),
+        (_, QuorumState::Resigned) => (glyphs::OUT_OF_SYNC, ColorRole::Lag, "has resigned"),
+    }
 }

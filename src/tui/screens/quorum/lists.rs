@@ -105,7 +105,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
     let from_ms = view.at_ms - span_ms;
     let facts =
         [styled(format!("last {}", format_round_span(span_ms.next_multiple_of(1_000))), theme.fg(ColorRole::Dim))];
-    pen.draw_rule(area.x, area.right(), area.y, &[styled("Past controllers", theme.bold(ColorRole::Text))], &facts);
+    pen.draw_heading(area, area.y, "Past controllers", &facts);
     let contest = view.health.election.as_ref();
     let tail = contest.map_or_else(String::new, |contest| match contest.candidates.is_empty() {
         true => " ?".to_owned(),
@@ -140,7 +140,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
 fn draw_in_flight(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
     let theme = pen.theme;
     let facts = [styled(quorum.messages.len().to_string(), theme.fg(ColorRole::Dim))];
-    pen.draw_rule(area.x, area.right(), area.y, &[styled("Requests under way", theme.bold(ColorRole::Text))], &facts);
+    pen.draw_heading(area, area.y, "Requests under way", &facts);
     for (y, message) in (area.y + 1..area.bottom()).zip(&quorum.messages) {
         let QuorumMessage { from, to, name, detail, lost } = message;
         let role = match (*name, lost) {
@@ -164,8 +164,8 @@ fn draw_recent(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, quorum: &Qu
     let theme = pen.theme;
     let (title, other) =
         if model.quorum.shows_votes { ("Votes asked for", " records") } else { ("Newest metadata records", " votes") };
-    let facts = [styled("v", theme.bold(ColorRole::Focus)), styled(other, theme.fg(ColorRole::Dim))];
-    pen.draw_rule(area.x, area.right(), area.y, &[styled(title, theme.bold(ColorRole::Text))], &facts);
+    let facts = theme.key_hint("v", other);
+    pen.draw_heading(area, area.y, title, &facts);
     let rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     if model.quorum.shows_votes {
         draw_votes(pen, view, &quorum.votes, rows);

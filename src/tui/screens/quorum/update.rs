@@ -8,7 +8,7 @@ use crate::list::ListMove;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::screens::{Click, Screen};
-use crate::update::{changes, dismiss};
+use crate::update::changes;
 use kafkarium_observer::view::{BrokerId, BrokerState, QuorumRole};
 
 /// Opens the screen. Keys must not act on a broker without a card, so a voter is selected instead.
@@ -28,14 +28,6 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
 /// Between the newest records and the votes.
 pub(super) fn toggle_votes(model: &mut Model) -> Vec<Cmd> {
     model.quorum.shows_votes = !model.quorum.shows_votes;
-    Vec::new()
-}
-
-/// Opens the Cluster screen.
-pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
-    if !dismiss(model) {
-        model.screen = Screen::Cluster;
-    }
     Vec::new()
 }
 

@@ -13,14 +13,15 @@
 //!
 //! Not here: the logs and lists (`lanes`, `lists`).
 
+use super::lanes::replica_mark;
 use super::{keys, lanes, lists};
-use crate::draw::draw_confirm_hint;
 use crate::glyphs;
 use crate::keymap::KeyTable;
 use crate::layout::{FrameLayout, HeightClass};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_offset, format_span};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
+use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{Background, ColorRole};
 use crate::widgets::hints::HintRow;
 use kafkarium_observer::view::{
@@ -109,24 +110,6 @@ fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
     let y = body.y + body.height / 2;
     let cells = width(text).min(body.width);
     pen.text(body.x + (body.width - cells) / 2, y, cells, text, pen.theme.fg(ColorRole::Dim));
-}
-
-/// The symbol, role and word of a broker.
-pub(super) fn replica_mark(replica: &QuorumReplica) -> (&'static str, ColorRole, &'static str) {
-    match (replica.reach, replica.state) {
-        (QuorumReach::Down, _) => (glyphs::DEAD, ColorRole::Dead, "down"),
-        (QuorumReach::Suspended, _) => (glyphs::HALTED, ColorRole::Lag, "suspended"),
-        (_, QuorumState::Unknown) => (glyphs::STARTING, ColorRole::Lag, "starting"),
-        (QuorumReach::Minority, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Dead, "cut off"),
-        (QuorumReach::Minority, _) if !replica.cut_from.is_empty() => (glyphs::DEAD, ColorRole::Dead, "cut off"),
-        (_, QuorumState::Leader) => (glyphs::CONTROLLER, ColorRole::Lead, "controller"),
-        (_, QuorumState::Candidate) => (glyphs::VOTER, ColorRole::Lead, "candidate"),
-        (_, QuorumState::Prospective) => (glyphs::VOTER, ColorRole::Lead, "asks first"),
-        (_, QuorumState::Follower) => (glyphs::ALIVE, ColorRole::Sync, "follows"),
-        (_, QuorumState::Observer) => (glyphs::ALIVE, ColorRole::Sync, "observes"),
-        (_, QuorumState::Unattached) => (glyphs::OUT_OF_SYNC, ColorRole::Lag, "knows no leader"),
-        (_, QuorumState::Resigned) => (glyphs::OUT_OF_SYNC, ColorRole::Lag, "has resigned"),
-    }
 }
 
 /// Its activity, in a sentence without a full stop.
@@ -346,7 +329,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
         None => format!("Votes for epoch {}", quorum.epoch),
     };
     let facts = [styled(format!("majority = {} of {count}", quorum.needed), theme.fg(ColorRole::Dim))];
-    pen.draw_rule(area.x, area.right(), area.y, &[styled(title, theme.bold(ColorRole::Text))], &facts);
+    pen.draw_heading(area, area.y, title, &facts);
     if quorum.ballots.is_empty() {
         let is_outside = view.host.attached.is_some();
         let reason = if is_outside { lists::NOT_EXPOSED_LABEL } else { "no vote of this epoch is known any more" };

@@ -1,8 +1,7 @@
 //! The keys of a topic's records.
 
 use super::update;
-use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, hint_only, key};
-use crate::widgets::hints::space_hint;
+use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, key, pause_hint_at};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -27,5 +26,5 @@ pub(super) const KEYS: &[KeyBinding] = &[
     CONSUME,
     NEW_TOPIC,
     key("Esc", "", update::go_back).hint(11, "Esc", |_| "topics"),
-    hint_only("Space", 12, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(12),
 ];

@@ -10,29 +10,25 @@ pub use state::{MAX_RECORDS, RecordsScreen};
 pub use view::form_area;
 
 pub(crate) use update::{on_view, open, refresh_value};
-pub(super) use view::{format_timestamp, to_single_line};
+pub(super) use view::format_timestamp;
 
-use super::{ScreenSpec, defaults, topics};
+use super::ScreenSpec;
 use crate::keymap::KeyTable;
-use crate::layout::TimelineShare;
 
 /// The parts of a screen; it has no tab of its own.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Records",
-    tab: topics::PARTS.tab,
+    tab: super::Screen::Topics.parts().tab,
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
     request: |model, want| want.partition = model.messages.as_ref().and_then(RecordsScreen::current_partition),
     on_view,
     on_cluster_change: |model| model.messages = None,
     on_key: update::on_key,
     on_paste: update::on_paste,
-    filter_prompt: defaults::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
     draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

@@ -11,9 +11,10 @@ use crate::layout::FrameLayout;
 use crate::list::ListMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{self, Overlay, form};
+use crate::overlays::{Overlay, form};
 use crate::screens::{Click, Screen, query};
-use crate::update::{dismiss, show_toast, time};
+use crate::text_input::{edit_input, insert_text};
+use crate::update::{dismiss, refuse, show_toast, time};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
 use std::sync::Arc;
@@ -156,9 +157,7 @@ pub(super) fn resend_dead_letter(model: &mut Model) -> Vec<Cmd> {
 
 fn open_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
     if record.is_binary {
-        let text = "This record holds bytes that are no text: it cannot be sent from here.".to_owned();
-        show_toast(model, HeadlineLevel::Notice, text, String::new());
-        return Vec::new();
+        return refuse(model, "This record holds bytes that are no text: it cannot be sent from here.");
     }
     let form = form::TopicForm::resend(topic, record, &model.view);
     model.overlays.push(Overlay::Form(Box::new(form)));
@@ -193,7 +192,7 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             return vec![Cmd::Read(messages.request.clone())];
         }
         _ => {
-            overlays::edit_input(&mut prompt.input, key);
+            edit_input(&mut prompt.input, key);
         }
     }
     Vec::new()
@@ -202,7 +201,7 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
 /// Pastes text into the field that the user edits.
 pub(super) fn on_paste(model: &mut Model, text: &str) {
     if let Some(prompt) = model.messages.as_mut().and_then(|messages| messages.prompt.as_mut()) {
-        overlays::insert_text(&mut prompt.input, text.lines().next().unwrap_or_default());
+        insert_text(&mut prompt.input, text.lines().next().unwrap_or_default());
     }
 }
 

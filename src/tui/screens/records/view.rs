@@ -18,7 +18,7 @@ use crate::layout::{FrameLayout, WidthClass};
 use crate::list::{index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::{format_clock, format_count, format_offset, format_span, format_time};
-use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
+use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
 use crate::theme::{Background, ColorRole};
 use crate::widgets::hints::HintRow;
 use crate::widgets::json;
@@ -245,8 +245,7 @@ fn draw_list(pen: &mut Pen<'_>, messages: &RecordsScreen, view: &ClusterView, ar
     pen.more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
     for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
         if index == chosen {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
         }
         let (glyph, role) = match record.value {
             Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),
@@ -274,11 +273,6 @@ pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64
         Some(at_ms) if view.host.world.is_some() => format_time(view, at_ms, 3),
         _ => format_clock(timestamp_ms, view.utc_offset_s, 3),
     }
-}
-
-/// Text on one line: control characters would move the terminal's cursor.
-pub(in crate::screens) fn to_single_line(text: &str) -> String {
-    text.chars().take(400).map(|character| if character.is_control() { ' ' } else { character }).collect()
 }
 
 /// The first line of the record when its last one is visible.

@@ -1,9 +1,8 @@
 //! The keys of the Topics screen.
 
 use super::update;
-use crate::keymap::{KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, hint_only, key};
+use crate::keymap::{KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, key, pause_hint_at};
 use crate::model::Model;
-use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -40,7 +39,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .present_only()
         .hint(7, "x", |model| by_pane(model, "", "actions")),
     key("⇧Tab", "", update::toggle_pane),
-    hint_only("Space", 11, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(11),
     key("Esc", "", update::go_back).hint(12, "Esc", |model| by_pane(model, "", "topics")),
 ];
 

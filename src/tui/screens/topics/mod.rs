@@ -8,21 +8,16 @@ mod view;
 
 pub use state::TopicsScreen;
 
-use super::{Screen, ScreenSpec, defaults};
+use super::{Screen, ScreenSpec};
 use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
 use kafkarium_observer::view::TopicsRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Topics",
-    tab: key("5", "topics and their settings", |model| {
-        model.screen = Screen::Topics;
-        Vec::new()
-    }),
+    tab: key("5", "topics and their settings", |model| super::show(model, Screen::Topics)),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
     request: |model, want| {
         let TopicsScreen { list, internal, sort, .. } = &model.topics;
         want.topics = Some(TopicsRequest {
@@ -42,8 +37,6 @@ pub const PARTS: ScreenSpec = ScreenSpec {
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
-    headline: defaults::headline,
     draw: view::draw,
-    draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

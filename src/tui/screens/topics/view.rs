@@ -12,9 +12,7 @@
 //!
 //! Not here: keys (`update`) and the form for changes (`overlays::form`).
 
-use super::keys;
 use crate::glyphs;
-use crate::keymap::KeyTable;
 use crate::layout::FrameLayout;
 use crate::list::{VisibleRange, index_at_row, visible_range};
 use crate::model::Model;
@@ -22,7 +20,6 @@ use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_lon
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{Background, ColorRole};
-use crate::widgets::hints::HintRow;
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
@@ -149,8 +146,7 @@ fn summary_pieces(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bo
     }
     if internal.topics > 0 {
         let verb = if is_shown { "hides" } else { "shows" };
-        pieces.push(styled("   i", theme.bold(ColorRole::Focus)));
-        pieces.push(styled(format!(" {verb} {} internal", internal.topics), theme.fg(ColorRole::Dim)));
+        pieces.extend(theme.key_hint("   i", format!(" {verb} {} internal", internal.topics)));
     }
     pieces
 }
@@ -226,8 +222,7 @@ fn draw_topic_row(
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.set_background(area, Background::Selection);
-        pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+        pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
     }
     let (glyph, role, health_text) = topic_health(row);
     pen.text(area.x, y, 1, glyph, theme.bold(role));
@@ -332,8 +327,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
     for (y, (index, setting)) in (area.y + 1..).zip(listed) {
         let is_changed = setting.set_by != SettingSource::Default;
         if model.topics.is_settings_focused && index == chosen {
-            pen.set_background(Rect { y, height: 1, ..area }, Background::Selection);
-            pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_selection(area, area.x.saturating_sub(1), y, Background::Selection);
         }
         let (name_style, value_style) = match setting.set_by {
             SettingSource::Topic => (theme.bold(ColorRole::Text), theme.bold(ColorRole::Focus)),
@@ -361,10 +355,8 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         && let Some(setting) = detail.settings.get(chosen)
     {
         let y = area.bottom() - below;
-        pen.draw_rule(area.x, area.right(), y, &[styled(setting.name, theme.bold(ColorRole::Text))], &[]);
-        for (line, y) in wrap(setting.doc, area.width).iter().zip(y + 1..area.bottom()) {
-            pen.text(area.x, y, area.width, line, theme.fg(ColorRole::Text));
-        }
+        pen.draw_heading(area, y, setting.name, &[]);
+        pen.paragraph(area, y + 1, setting.doc, theme.fg(ColorRole::Text));
     }
 }
 
@@ -372,9 +364,4 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
 pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
     let match_count = model.view.topics.as_ref().map_or(0, |topics| topics.total);
     Some(FilterPrompt { input: model.topics.list.filter_input.as_ref()?, match_count, escape_hint: " show all" })
-}
-
-/// The hint row of this screen.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

@@ -4,7 +4,7 @@
 //!
 //! Not here: decoding (the host does it, for one message).
 
-use super::view::selected_message;
+use super::state::selected_message;
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};

@@ -1,10 +1,9 @@
 //! The keys of the Wire screen.
 
+use super::state::selected_message;
 use super::update;
-use super::view::selected_message;
-use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, hint_only, key};
+use crate::keymap::{CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, Requirement, help_only, key, pause_hint_at};
 use crate::model::Model;
-use crate::widgets::hints::space_hint;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -47,7 +46,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     NEW_TOPIC,
     key("Tab", "", update::toggle_pane),
     key("⇧Tab", "", update::toggle_pane),
-    hint_only("Space", 10, |model| space_hint(&model.view)).needs(Requirement::Pause),
+    pause_hint_at(10),
     key("Esc", "", update::go_back).hint(12, "Esc", |_| "back"),
 ];
 

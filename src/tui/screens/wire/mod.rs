@@ -11,21 +11,16 @@ mod view;
 
 pub use state::WireScreen;
 
-use super::{Screen, ScreenSpec, defaults};
+use super::{Screen, ScreenSpec};
 use crate::keymap::{KeyTable, key};
-use crate::layout::TimelineShare;
 use kafkarium_observer::view::WireRequest;
 
 /// What the screen brings.
 pub const PARTS: ScreenSpec = ScreenSpec {
     name: "Wire",
-    tab: key("3", "messages between brokers", |model| {
-        model.screen = Screen::Wire;
-        Vec::new()
-    }),
+    tab: key("3", "messages between brokers", |model| super::show(model, Screen::Wire)),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
-    share: TimelineShare::Usual,
     request: |model, want| {
         let WireScreen { list, shows_routine, .. } = &model.wire;
         want.wire = Some(WireRequest {
@@ -34,15 +29,13 @@ pub const PARTS: ScreenSpec = ScreenSpec {
             filter: list.active_filter().to_owned(),
         });
     },
-    on_view: defaults::on_view,
     on_cluster_change: |model| model.wire = WireScreen::default(),
     on_key: |model, key| model.wire.list.on_key(key).then(Vec::new),
     on_paste: |model, text| model.wire.list.on_paste(text),
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    on_wheel: defaults::on_wheel,
     headline: headline::healthy,
     draw: view::draw,
-    draw_hints: view::draw_hints,
+    ..super::DEFAULTS
 };

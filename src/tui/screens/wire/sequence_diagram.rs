@@ -6,7 +6,7 @@
 //!
 //! Not here: the list of messages (the host), and the details of one (`detail`).
 
-use super::view::selected_message;
+use super::state::selected_message;
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_span;
@@ -151,8 +151,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
         match row {
             DiagramRow::Message(message) => {
                 if Some(message.id) == chosen {
-                    pen.set_background(cells, Background::Selection);
-                    pen.text(area.x.saturating_sub(1), y, 1, glyphs::SELECTED, pen.theme.fg(ColorRole::Focus));
+                    pen.draw_selection(cells, area.x.saturating_sub(1), y, Background::Selection);
                 }
                 draw_arrow(pen, wire, lanes, message, cells, None);
             }

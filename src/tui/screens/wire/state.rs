@@ -1,6 +1,8 @@
 //! The state of the Wire screen.
 
 use crate::list::ListState;
+use crate::model::Model;
+use kafkarium_observer::view::{WireMessage, WireView};
 
 /// The state of the Wire screen: the selected message and field, and the filter.
 #[derive(Debug, Clone, Default)]
@@ -13,4 +15,11 @@ pub struct WireScreen {
     pub is_detail_focused: bool,
     /// The fields of the message, by index.
     pub fields: ListState<()>,
+}
+
+/// The shown message: the selected one, else the host's choice, else the newest.
+pub(super) fn selected_message<'a>(model: &Model, wire: &'a WireView) -> Option<&'a WireMessage> {
+    let find = |id: u64| wire.messages.iter().find(|message| message.id == id);
+    let detailed = || wire.detail.as_ref().and_then(|detail| find(detail.id));
+    model.wire.list.selected.and_then(find).or_else(detailed).or(wire.messages.last())
 }

@@ -3,7 +3,8 @@
 //! Invariants: the selection is the id of a message; without one the newest message is shown. A change is a line of the
 //! command language, shown before it runs.
 
-use super::view::{Hit, hit_test, rows_in_view, selected_message};
+use super::state::selected_message;
+use super::view::{Hit, hit_test, rows_in_view};
 use crate::layout::FrameLayout;
 use crate::list::{ListMove, ListState};
 use crate::model::Model;

@@ -11,15 +11,13 @@
 //!
 //! Not here: the ladder (`sequence_diagram`), the details (`detail`), and the list of messages (the host).
 
-use super::{detail, keys, sequence_diagram};
-use crate::keymap::KeyTable;
+use super::{detail, sequence_diagram};
 use crate::layout::{FrameLayout, HeightClass, WidthClass};
 use crate::model::Model;
 use crate::numbers::{format_count, format_span};
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
-use crate::widgets::hints::HintRow;
 use kafkarium_observer::view::{ClockMode, ClusterView, WireMessage, WireState, WireView};
 use ratatui::layout::{Margin, Rect};
 
@@ -112,28 +110,25 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     };
     let panes = WireLayout::new(model, view, wire, frame);
     let theme = pen.theme;
-    let border = |has_keys| theme.fg(if has_keys { ColorRole::Focus } else { ColorRole::Line });
-    let named =
-        |name: String, has_keys| [styled(name, theme.bold(if has_keys { ColorRole::Focus } else { ColorRole::Text }))];
     let (on_detail, dim) = (model.wire.is_detail_focused, theme.fg(ColorRole::Dim));
     if let Some((outside, inside)) = panes.diagram {
         if outside != inside && outside.height > inside.height {
             let facts = [styled(filter_text(model, wire), dim)];
-            pen.draw_border(outside, border(!on_detail), false, &named("Messages".to_owned(), !on_detail), &facts);
+            pen.draw_pane(outside, "Messages", &facts, !on_detail);
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.in_flight {
         if outside.height > inside.height {
             let facts = [styled("in the order of arrival", dim)];
-            pen.draw_border(outside, border(false), false, &named("In flight".to_owned(), false), &facts);
+            pen.draw_pane(outside, "In flight", &facts, false);
         }
         draw_in_flight(pen, view, wire, inside);
     }
     if let Some((outside, inside)) = panes.detail {
         if outside.height > inside.height {
             let (title, facts) = detail::titles(wire);
-            pen.draw_border(outside, border(on_detail), false, &named(title, on_detail), &[styled(facts, dim)]);
+            pen.draw_pane(outside, &title, &[styled(facts, dim)], on_detail);
         }
         detail::draw(pen, model, wire, inside);
     }
@@ -190,7 +185,7 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &WireView, area: 
         ];
         let at = pen.styled_text(area.x, y, end.saturating_sub(area.x + 1), &pieces);
         if index == 0 && view.host.can.step && area.height > 1 {
-            let of = |(key, word)| [styled(key, theme.bold(ColorRole::Focus)), styled(word, theme.fg(ColorRole::Dim))];
+            let of = |(key, word)| theme.key_hint(key, word);
             let pieces: Vec<_> = keys.into_iter().flat_map(of).collect();
             pen.styled_text_right(at + 2, end, y, &pieces);
         }
@@ -220,21 +215,9 @@ fn filter_text(model: &Model, wire: &WireView) -> String {
     }
 }
 
-/// The shown message: the selected one, else the host's choice, else the newest.
-pub(super) fn selected_message<'a>(model: &Model, wire: &'a WireView) -> Option<&'a WireMessage> {
-    let find = |id: u64| wire.messages.iter().find(|message| message.id == id);
-    let detailed = || wire.detail.as_ref().and_then(|detail| find(detail.id));
-    model.wire.list.selected.and_then(find).or_else(detailed).or(wire.messages.last())
-}
-
 /// The filter while it is typed.
 pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
     let match_count = model.view.wire.as_ref().map_or(0, |wire| wire.messages.len());
     let escape_hint = " show all   API, broker, client, error; ! inverts";
     Some(FilterPrompt { input: model.wire.list.filter_input.as_ref()?, match_count, escape_hint })
-}
-
-/// The row of keys.
-pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: FrameLayout) {
-    HintRow::begin(pen, frame).draw_keys(pen, &KeyTable(keys::KEYS).hints(model));
 }

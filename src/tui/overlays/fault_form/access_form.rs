@@ -4,9 +4,9 @@
 //!
 //! Not here: keys and drawing.
 
-use super::fault_form::{FaultForm, FormSubject};
-use super::fields::{FieldValidation, FormField};
+use super::{FaultForm, FormSubject};
 use crate::numbers::format_bytes;
+use crate::overlays::fields::{FieldValidation, FormField};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::{

@@ -13,12 +13,15 @@
 //!
 //! Not here: the effect of a fault (the host predicts it), and the forms for topics and records (`form`).
 
+mod access_form;
+
 use super::fields::{FieldValidation, FieldValue, FormField};
-use super::{access_form, draw_dialog, edit_input, insert_text, palette};
+use super::{draw_dialog, palette};
 use crate::commands::is_valid_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::pen::{Pen, wrap};
+use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
 use kafkarium_command::link_faults::LinkFaults;
 use kafkarium_command::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
@@ -178,7 +181,7 @@ impl FaultForm {
     }
 
     /// The text of a field as it was typed.
-    pub(super) fn raw_value(&self, label: &str) -> &str {
+    fn raw_value(&self, label: &str) -> &str {
         match self.fields.iter().find(|field| field.label == label).map(|field| &field.content) {
             Some(FieldValue::Text(input) | FieldValue::Secret(input)) => input.value(),
             _ => "",
@@ -186,7 +189,7 @@ impl FaultForm {
     }
 
     /// The value of a field, without blanks around it.
-    pub(super) fn get(&self, label: &str) -> &str {
+    fn get(&self, label: &str) -> &str {
         self.fields.iter().find(|field| field.label == label).map_or("", FormField::value)
     }
 

@@ -1,0 +1,55 @@
+//! Edits the text fields of dialogs, filters and editors.
+
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
+use tui_input::{Input, InputRequest};
+
+/// The most characters in a text field: each key costs time in proportion.
+pub const INPUT_CHARS_MAX: usize = 8_192;
+
+/// The edit of a key in a text field. These are the keys of tui-input's back end for crossterm, which needs a terminal.
+fn edit_request(key: &KeyEvent) -> Option<InputRequest> {
+    use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
+    use KeyModifiers as Held;
+    Some(match (key.code, key.modifiers) {
+        (Backspace, Held::NONE) | (Char('h'), Held::CONTROL) => InputRequest::DeletePrevChar,
+        (Delete, Held::NONE) => InputRequest::DeleteNextChar,
+        (Left, Held::NONE) | (Char('b'), Held::CONTROL) => InputRequest::GoToPrevChar,
+        (Left, Held::CONTROL) | (Char('b'), Held::META) => InputRequest::GoToPrevWord,
+        (Right, Held::NONE) | (Char('f'), Held::CONTROL) => InputRequest::GoToNextChar,
+        (Right, Held::CONTROL) | (Char('f'), Held::META) => InputRequest::GoToNextWord,
+        (Home, Held::NONE) | (Char('a'), Held::CONTROL) => InputRequest::GoToStart,
+        (End, Held::NONE) | (Char('e'), Held::CONTROL) => InputRequest::GoToEnd,
+        (Char('w'), Held::CONTROL) | (Char('d'), Held::META) => InputRequest::DeletePrevWord,
+        (Backspace, Held::META | Held::ALT) => InputRequest::DeletePrevWord,
+        (Delete, Held::CONTROL) => InputRequest::DeleteNextWord,
+        (Char('u'), Held::CONTROL) => InputRequest::DeleteLine,
+        (Char('k'), Held::CONTROL) => InputRequest::DeleteTillEnd,
+        (Char('y'), Held::CONTROL) => InputRequest::Yank,
+        (Char(character), Held::NONE | Held::SHIFT) => InputRequest::InsertChar(character),
+        // AltGr arrives as Control and Alt.
+        (Char(character), held) if held == Held::CONTROL | Held::ALT => InputRequest::InsertChar(character),
+        _ => return None,
+    })
+}
+
+/// Passes a key to a text field. Returns whether the text changed.
+pub(crate) fn edit_input(input: &mut Input, key: &KeyEvent) -> bool {
+    let before = input.clone();
+    let is_changed = edit_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
+    let length = |input: &Input| input.value().chars().count();
+    if is_changed && length(input) > INPUT_CHARS_MAX.max(length(&before)) {
+        *input = before;
+        return false;
+    }
+    is_changed
+}
+
+/// Inserts pasted text at the cursor, as much as fits.
+pub(crate) fn insert_text(input: &mut Input, text: &str) {
+    let (value, cursor) = (input.value(), input.cursor());
+    let capacity = INPUT_CHARS_MAX.saturating_sub(value.chars().count());
+    let at = value.char_indices().nth(cursor).map_or(value.len(), |(at, _)| at);
+    let added: String = text.chars().take(capacity).collect();
+    let count = added.chars().count();
+    *input = Input::new(format!("{}{added}{}", &value[..at], &value[at..])).with_cursor(cursor + count);
+}
