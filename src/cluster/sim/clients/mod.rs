@@ -11,6 +11,7 @@ pub mod connections;
 mod consumer;
 mod group_member;
 mod operator;
+mod pair;
 mod processor;
 mod producer;
 mod random_committer;
@@ -30,7 +31,7 @@ pub use topic_creator::{NewTopic, TopicCreator};
 pub use transfer_producer::{TransferConfig, TransferLeg, TransferProducer};
 
 use crate::sim::clients::connections::ConnectionPool;
-use kafkarium_client::Client;
+use kafkarium_client::{Client, RequestResult};
 use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_observer::ledger::Ledger;
 use kafkarium_protocol::ids::BrokerId;
@@ -295,6 +296,13 @@ impl SimClient {
             ClientRole::ShareMember(consumer) => consumer.client_mut(),
             ClientRole::OffsetCommitter(committer) => Some(committer.as_mut()),
             ClientRole::Operator(operator) => Some(operator.as_mut()),
+        }
+    }
+
+    /// Passes the result of a call to the client, if it runs.
+    pub(super) fn on_result(&mut self, now: Instant, call: u64, result: RequestResult) {
+        if let Some(inner) = self.client_mut(now) {
+            inner.on_result(now.as_millis(), call, result);
         }
     }
 

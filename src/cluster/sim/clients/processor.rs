@@ -5,6 +5,7 @@
 //! committed offsets. It starts nothing before it knows its revoked partitions, as `onPartitionsRevoked` runs before
 //! `poll` returns in a new generation.
 
+use crate::sim::clients::pair::merge_outputs;
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::group::GroupConsumer;
@@ -202,17 +203,7 @@ fn is_revoked(event: &MemberEvent, partition: &TopicPartition) -> bool {
 
 impl Client for TransactionalProcessor {
     fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = self.consumer.poll(now_ms);
-        let mut writing = self.producer.poll(now_ms);
-        // Each numbers its own calls: even ids are the consumer's.
-        output.requests.iter_mut().for_each(|call| call.id *= 2);
-        writing.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
-        output.requests.append(&mut writing.requests);
-        output.addresses.append(&mut writing.addresses);
-        if let Some(at_ms) = writing.wake_at_ms {
-            output.wake_at(at_ms);
-        }
-        output
+        merge_outputs(self.consumer.poll(now_ms), self.producer.poll(now_ms))
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {

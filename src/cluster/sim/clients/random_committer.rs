@@ -3,6 +3,7 @@
 //! log in any order of these requests.
 
 use super::RANDOM_COMMITS_GROUP;
+use crate::sim::clients::pair::merge_outputs;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest};
@@ -194,17 +195,7 @@ impl RandomCommitter {
 
 impl Client for RandomCommitter {
     fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = self.producer.poll(now_ms);
-        let mut plain = self.committer.poll(now_ms);
-        // Each numbers its own calls: even ids are the producer's.
-        output.requests.iter_mut().for_each(|call| call.id *= 2);
-        plain.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
-        output.requests.append(&mut plain.requests);
-        output.addresses.append(&mut plain.addresses);
-        if let Some(at_ms) = plain.wake_at_ms {
-            output.wake_at(at_ms);
-        }
-        output
+        merge_outputs(self.producer.poll(now_ms), self.committer.poll(now_ms))
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {

@@ -62,7 +62,7 @@ pub const SECONDS: RangeInclusive<u64> = 1..=86_400;
 pub const ASSERTION_RULE: &str = "an assertion of the engine";
 
 /// The options of a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SimOptions {
     /// The source of all random choices.
     pub seed: u64,
@@ -89,18 +89,7 @@ pub struct SimOptions {
 impl SimOptions {
     /// A seed with the default options.
     pub fn for_seed(seed: u64) -> SimOptions {
-        SimOptions {
-            seed,
-            brokers: None,
-            log: false,
-            mutant: None,
-            has_codec: false,
-            seconds: None,
-            has_transfers: false,
-            has_shares: false,
-            has_log_dirs: false,
-            may_lose_records: false,
-        }
+        SimOptions { seed, ..SimOptions::default() }
     }
 
     /// How long the faults last, in virtual milliseconds.

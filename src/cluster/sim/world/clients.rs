@@ -331,9 +331,7 @@ impl World {
                 Some(response) => {
                     let now = self.now;
                     for (call, response) in client.connections.on_response(route, attempt, response) {
-                        if let Some(inner) = client.client_mut(now) {
-                            inner.on_result(now.as_millis(), call, RequestResult::Response(response));
-                        }
+                        client.on_result(now, call, RequestResult::Response(response));
                     }
                 }
             }
@@ -404,17 +402,13 @@ impl World {
             .route(call.to, client.is_producer_call(call.id))
             .filter(|route| self.nodes.contains_key(&route.broker));
         let Some(route) = route else {
-            if let Some(inner) = client.client_mut(now) {
-                inner.on_result(now.as_millis(), call.id, RequestResult::Failed("the address is not known".to_owned()));
-            }
+            client.on_result(now, call.id, RequestResult::Failed("the address is not known".to_owned()));
             return false;
         };
         if client.connections.connection(route).is_none() {
             if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
-                if let Some(inner) = client.client_mut(now) {
-                    let reason = format!("broker {}: its certificate has expired", route.broker);
-                    inner.on_result(now.as_millis(), call.id, RequestResult::Failed(reason));
-                }
+                let reason = format!("broker {}: its certificate has expired", route.broker);
+                client.on_result(now, call.id, RequestResult::Failed(reason));
                 return false;
             }
             self.connections += 1;
@@ -443,13 +437,7 @@ impl World {
         let Some(version) = version else {
             client.connections.cancel(route, call.id);
             let now = self.now;
-            if let Some(inner) = client.client_mut(now) {
-                inner.on_result(
-                    now.as_millis(),
-                    call.id,
-                    RequestResult::Failed(format!("{} is not served", api.name())),
-                );
-            }
+            client.on_result(now, call.id, RequestResult::Failed(format!("{} is not served", api.name())));
             return false;
         };
         self.send_request(client, route, call.id, version, call.request);
@@ -498,9 +486,7 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            if let Some(inner) = client.client_mut(now) {
-                inner.on_result(now.as_millis(), call, RequestResult::Failed(reason.to_owned()));
-            }
+            client.on_result(now, call, RequestResult::Failed(reason.to_owned()));
         }
         // The broker notices it after all earlier messages.
         let at = connection.next_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);

@@ -1,0 +1,15 @@
+//! Two clients in one process: the calls of the first get even numbers, those of the second odd ones.
+
+use kafkarium_client::Output;
+
+/// The outputs of both clients as one.
+pub(super) fn merge_outputs(mut first: Output, mut second: Output) -> Output {
+    first.requests.iter_mut().for_each(|call| call.id *= 2);
+    second.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
+    first.requests.append(&mut second.requests);
+    first.addresses.append(&mut second.addresses);
+    if let Some(at_ms) = second.wake_at_ms {
+        first.wake_at(at_ms);
+    }
+    first
+}
