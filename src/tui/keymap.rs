@@ -3,7 +3,7 @@
 //! A row has the names of its keys (`j k ↓ ↑`), and binds these keys, so hints, `?` and the manual always match. An
 //! action is a function of its screen. Shared keys without an action (`↵`, `Tab`) are handled by the screen.
 //!
-//! Invariants: a screen binds a key once, and a shared key only if its row says so ([`KeyBinding::overriding`]). Most
+//! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overriding`). Most
 //! lower-case keys only read, and most upper-case keys change something.
 //!
 //! Not here: keys in text fields and dialogs (the last row of a dialog lists them).
@@ -13,9 +13,8 @@ use super::model::Model;
 use super::msg::Cmd;
 use super::screens::{Screen, ScreenSpec};
 use super::update::{self, changes, time};
-use super::widgets::hints::space_hint;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use kafkarium_observer::view::HostInfo;
+use kafkarium_observer::view::{ClockMode, ClusterView, HostInfo};
 
 /// What a key does.
 pub type KeyAction = fn(&mut Model) -> Vec<Cmd>;
@@ -393,6 +392,11 @@ pub(crate) fn key_help(parts: &ScreenSpec, name: &str) -> Option<(&'static str, 
 pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
     let own = Screen::ALL.iter().flat_map(|screen| screen.parts().keys.0);
     KEYMAP.iter().chain(own).find(|row| row.commands.contains(&name)).map(|row| row.keys)
+}
+
+/// The effect of Space on the clock, in a word.
+pub fn space_hint(view: &ClusterView) -> &'static str {
+    if matches!(view.clock, ClockMode::Live { .. }) { "pause" } else { "run" }
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 //! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`ChangeReporter::summary`]), then a line for each change
 //! ([`ChangeReporter::changes`]). `terminal::session` is the loop around it.
 //!
-//! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most [`BURST`] lines
-//! at once, then [`LINES_A_SECOND`]; omitted lines are counted.
+//! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most `BURST` lines
+//! at once, then `LINES_A_SECOND`; omitted lines are counted.
 //!
 //! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 

@@ -8,7 +8,6 @@
 use crate::layout::FrameLayout;
 use crate::pen::{Pen, styled, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClockMode, ClusterView};
 
 /// The rest of a hint row beside `:` and `?`.
 #[derive(Debug, Clone, Copy)]
@@ -48,9 +47,4 @@ impl HintRow {
             at = pen.text(at, self.y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
         }
     }
-}
-
-/// The effect of Space on the clock, in a word.
-pub fn space_hint(view: &ClusterView) -> &'static str {
-    if matches!(view.clock, ClockMode::Live { .. }) { "pause" } else { "run" }
 }

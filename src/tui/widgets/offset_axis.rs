@@ -79,7 +79,8 @@ impl OffsetAxis {
     }
 
     /// The first offset of a column.
-    pub fn offset(&self, column: u16) -> i64 {
+    #[cfg(test)]
+    fn offset(&self, column: u16) -> i64 {
         self.from.saturating_add(
             self.step().saturating_mul(i64::from(column.saturating_sub(self.x) / self.cells_per_offset())),
         )

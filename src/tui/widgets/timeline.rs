@@ -13,8 +13,8 @@
 //! first. The cost depends only on the visible events and the width.
 
 use super::mark::{self, TimelineLane};
-use super::{hints, sparkline};
-use crate::keymap::Requirement;
+use super::sparkline;
+use crate::keymap::{Requirement, space_hint};
 use crate::layout::{FrameLayout, WidthClass};
 use crate::numbers::{format_event_time, format_round_span, format_span};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};
@@ -134,7 +134,7 @@ fn draw_title(
     let mut facts =
         vec![styled(format!("{} window", format_round_span(view.timeline.window_ms)), theme.fg(ColorRole::Dim))];
     let recalled = view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. });
-    let space = if recalled { "play" } else { hints::space_hint(view) };
+    let space = if recalled { "play" } else { space_hint(view) };
     let keys = [
         ("{ }", "event", Requirement::Nothing, true),
         ("Space", space, Requirement::Pause, true),

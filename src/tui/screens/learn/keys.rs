@@ -3,11 +3,10 @@
 use super::update::{self, if_lesson_open, if_user_controls};
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement, SUSPEND,
-    help_only, hint_only, key,
+    help_only, hint_only, key, space_hint,
 };
 use crate::model::Model;
 use crate::update::{changes, open_consume_form, open_produce_form, open_topic_form};
-use crate::widgets::hints::space_hint;
 use kafkarium_observer::view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
