@@ -20,7 +20,7 @@ use kafkarium_net::client_config::clusters::ClustersFile;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_text::escape;
-use kafkarium_tui::run;
+use kafkarium_tui::terminal::run;
 use serde_json::{Value, json};
 use std::io::{Write, stdin};
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 //! Invariants: the selection is the name of an item, so it stays with its item when rows change. The selected row is
 //! visible. A window knows only the names of its own rows; beyond it, the next view has them.
 
-use super::overlays::{edit_input, insert_text};
-use crossterm::event::{KeyCode, KeyEvent};
+use super::text_input::{edit_input, insert_text};
+use crate::input::{KeyCode, KeyEvent};
 use tui_input::Input;
 
 /// How a key moves the selection.

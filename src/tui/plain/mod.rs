@@ -1,16 +1,15 @@
 //! Plain mode: the console as lines, for screen readers, logs and pipes.
 //!
 //! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`ChangeReporter::summary`]), then a line for each change
-//! ([`ChangeReporter::changes`]). [`session`] is the loop around it.
+//! ([`ChangeReporter::changes`]). `terminal::session` is the loop around it.
 //!
-//! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most [`BURST`] lines
-//! at once, then [`LINES_A_SECOND`]; omitted lines are counted.
+//! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most `BURST` lines
+//! at once, then `LINES_A_SECOND`; omitted lines are counted.
 //!
-//! Not here: input and output (`session`), and replies to queries (`sentences`).
+//! Not here: input and output (`terminal::session`), and replies to queries (`sentences`).
 
 pub mod lesson;
 pub mod sentences;
-pub mod session;
 
 use super::headline::{self, HeadlineLevel};
 use super::numbers::{format_count, format_event_time, format_time, plural};
@@ -18,9 +17,9 @@ use kafkarium_observer::view::{ClockMode, ClusterView, EventKind, LedgerView, Ti
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
-pub const BURST: u64 = 24;
+pub(crate) const BURST: u64 = 24;
 /// The most lines of changes per second after that.
-pub const LINES_A_SECOND: u64 = 6;
+pub(crate) const LINES_A_SECOND: u64 = 6;
 /// The most changes of one kind that are listed at once; the others are counted.
 const SAME_KIND_MAX: usize = 4;
 

@@ -1,4 +1,5 @@
-//! Takes over the terminal, queries its features, and restores it.
+//! Everything of the console that needs a terminal, threads, files, the environment or the wall clock: the two loops ([`run`] and
+//! [`session`]), and the files that they write. This file takes over the terminal, queries its features, and restores it.
 //!
 //! Invariants: [`restore`] restores the terminal completely: no raw mode, no alternate screen, a visible cursor, mouse
 //! and paste modes off. It runs on return, after a panic of the console's thread, and on SIGTERM and SIGHUP. Queries
@@ -6,6 +7,15 @@
 //!
 //! Not here: drawing.
 
+mod asciicast;
+mod events;
+mod recording;
+pub mod run;
+pub mod saving;
+pub mod scores;
+pub mod session;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
 use crossterm::cursor::{Hide, Show};
 use crossterm::event::{DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture};
 use crossterm::execute;
@@ -65,23 +75,23 @@ pub fn restore() {
 }
 
 /// Handles the mouse, or leaves it to the terminal.
-pub fn set_mouse_capture(on: bool) -> io::Result<()> {
+fn set_mouse_capture(on: bool) -> io::Result<()> {
     let mut out = io::stdout();
     if on { execute!(out, EnableMouseCapture) } else { execute!(out, DisableMouseCapture) }
 }
 
 /// Begins a frame that the terminal shows at once when it ends.
-pub fn begin_frame() -> io::Result<()> {
+fn begin_frame() -> io::Result<()> {
     crossterm::queue!(io::stdout(), BeginSynchronizedUpdate)
 }
 
-pub fn end_frame() -> io::Result<()> {
+fn end_frame() -> io::Result<()> {
     execute!(io::stdout(), EndSynchronizedUpdate)
 }
 
 /// The clipboard that got a copied text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Clipboard {
+enum Clipboard {
     /// The terminal got a request for the system's clipboard (OSC 52). It does not reply.
     Terminal,
     /// tmux has it, and passes it to its terminal.
@@ -104,7 +114,7 @@ fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> Clipboard {
 ///
 /// # Errors
 /// If writing to the terminal fails.
-pub fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
+fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
@@ -113,7 +123,7 @@ pub fn copy_to_clipboard(text: &str) -> io::Result<Clipboard> {
     };
     if clipboard == Clipboard::Terminal {
         let mut out = io::stdout();
-        write!(out, "\x1b]52;c;{}\x07", base64(text.as_bytes()))?;
+        write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
         out.flush()?;
     }
     Ok(clipboard)
@@ -132,19 +142,6 @@ fn load_into_tmux(text: &str) -> bool {
         tmux.wait().map(|status| status.success())
     };
     matches!(load(&["-w"]), Ok(true)) || matches!(load(&[]), Ok(true))
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut out = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for chunk in bytes.chunks(3) {
-        let group = chunk.iter().fold(0_u32, |group, byte| group << 8 | u32::from(*byte)) << (8 * (3 - chunk.len()));
-        for place in 0..4 {
-            let letter = LETTERS[(group >> (18 - 6 * place)) as usize & 63];
-            out.push(if place <= chunk.len() { letter as char } else { '=' });
-        }
-    }
-    out
 }
 
 /// Restores the terminal before the message of an unexpected panic of the console's thread is printed. Messages of
@@ -221,7 +218,7 @@ pub fn probe() -> TerminalProbe {
 ///
 /// # Errors
 /// `BrokenPipe` if the terminal is gone, and other errors of `poll`.
-pub fn wait_for_input(limit: Duration) -> io::Result<bool> {
+fn wait_for_input(limit: Duration) -> io::Result<bool> {
     let stdin = io::stdin();
     let limit = Timespec { tv_sec: limit.as_secs().cast_signed(), tv_nsec: limit.subsec_nanos().into() };
     let mut fds = [PollFd::new(&stdin, PollFlags::IN)];
@@ -267,7 +264,7 @@ fn background_is_light(response: &[u8]) -> Option<bool> {
 
 /// A signal for the console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Signal {
+enum Signal {
     /// SIGTERM or SIGINT from outside: leave.
     Terminate,
     /// SIGHUP: the terminal is gone.
@@ -277,7 +274,7 @@ pub enum Signal {
 }
 
 /// Signals on a channel.
-pub fn signal_receiver() -> io::Result<Receiver<Signal>> {
+fn signal_receiver() -> io::Result<Receiver<Signal>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (send, receive) = channel();
@@ -308,7 +305,7 @@ pub fn signal_receiver() -> io::Result<Receiver<Signal>> {
 }
 
 /// Stops this process and the others in its pipeline, as `Ctrl-Z` does. Returns after `fg`.
-pub fn suspend_process() {
+fn suspend_process() {
     restore();
     println!("The cluster is paused with the console. fg resumes both.");
     let _ = rustix::process::kill_current_process_group(rustix::process::Signal::TSTP);
@@ -334,12 +331,5 @@ mod tests {
         for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
             assert_eq!(detect_clipboard("", sty, term), Clipboard::None, "{sty} {term}");
         }
-    }
-
-    #[test]
-    fn the_clipboard_is_base64() {
-        let encode = |text: &str| base64(text.as_bytes());
-        assert_eq!((encode(""), encode("a"), encode("ab")), (String::new(), "YQ==".into(), "YWI=".into()));
-        assert_eq!(encode("localhost:9092"), "bG9jYWxob3N0OjkwOTI=");
     }
 }

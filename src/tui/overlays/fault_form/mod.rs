@@ -13,13 +13,16 @@
 //!
 //! Not here: the effect of a fault (the host predicts it), and the forms for topics and records (`form`).
 
+mod access_form;
+
 use super::fields::{FieldValidation, FieldValue, FormField};
-use super::{access_form, draw_dialog, edit_input, insert_text, palette};
+use super::{draw_dialog, palette};
+use crate::commands::is_valid_name;
+use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandForecast, DialogOutcome};
 use crate::pen::{Pen, wrap};
-use crate::saving;
+use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
-use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_command::link_faults::LinkFaults;
 use kafkarium_command::values::{ByteRate, Percentage, Skew, duration_argument, format_link_end, parse_duration};
 use kafkarium_command::{AclCommand, Command, parse_line};
@@ -178,7 +181,7 @@ impl FaultForm {
     }
 
     /// The text of a field as it was typed.
-    pub(super) fn raw_value(&self, label: &str) -> &str {
+    fn raw_value(&self, label: &str) -> &str {
         match self.fields.iter().find(|field| field.label == label).map(|field| &field.content) {
             Some(FieldValue::Text(input) | FieldValue::Secret(input)) => input.value(),
             _ => "",
@@ -186,7 +189,7 @@ impl FaultForm {
     }
 
     /// The value of a field, without blanks around it.
-    pub(super) fn get(&self, label: &str) -> &str {
+    fn get(&self, label: &str) -> &str {
         self.fields.iter().find(|field| field.label == label).map_or("", FormField::value)
     }
 
@@ -227,7 +230,7 @@ impl FaultForm {
                 Ok(skew) if skew.millis < 0 => FieldValidation::Info("behind".to_owned()),
                 Ok(_) => FieldValidation::Info("ahead".to_owned()),
             },
-            "name" if !saving::is_valid_name(value) => {
+            "name" if !is_valid_name(value) => {
                 FieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
             "name" => FieldValidation::Info(format!("{value}.md")),
