@@ -5,9 +5,11 @@
 use super::{CommandExecutor, ParseError, Reply, parse_line};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use utoipa::ToSchema;
 
 /// The reply to a command as other programs receive it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[schema(as = Answer)]
 pub struct JsonReply {
     /// Whether it is done.
     pub ok: bool,
