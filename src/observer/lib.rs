@@ -8,6 +8,7 @@
 pub mod client_counters;
 pub mod cluster_api;
 pub mod command_history;
+pub mod event_buffer;
 pub mod ledger;
 pub mod lesson_model;
 pub mod messages;

@@ -7,9 +7,9 @@
 
 use kafkarium_engine::observe::{Event, EventKind};
 use kafkarium_engine::time::Instant;
+use kafkarium_observer::event_buffer::{EventBuffer, NumberedEvent};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::EventId;
-use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -102,10 +102,15 @@ pub struct ClusterEvent {
     pub kind: ClusterEventKind,
 }
 
+impl NumberedEvent for ClusterEvent {
+    fn number(&self) -> u64 {
+        self.number
+    }
+}
+
 #[derive(Debug, Default)]
-struct EventBuffer {
-    events: VecDeque<ClusterEvent>,
-    last_number: u64,
+struct HistoryState {
+    events: EventBuffer<ClusterEvent, EVENTS_MAX>,
     /// Rises with every fact and every change that a caller may wait for.
     version: u64,
 }
@@ -113,12 +118,12 @@ struct EventBuffer {
 /// The recent events of all brokers and of the host, in one order.
 #[derive(Debug, Default)]
 pub struct EventHistory {
-    buffer: Mutex<EventBuffer>,
+    buffer: Mutex<HistoryState>,
     changed: Condvar,
 }
 
 impl EventHistory {
-    fn lock(&self) -> MutexGuard<'_, EventBuffer> {
+    fn lock(&self) -> MutexGuard<'_, HistoryState> {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -145,12 +150,8 @@ impl EventHistory {
 
     fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventKind) {
         let mut buffer = self.lock();
-        buffer.last_number += 1;
-        let number = buffer.last_number;
-        buffer.events.push_back(ClusterEvent { number, id, cause, at, kind });
-        if buffer.events.len() > EVENTS_MAX {
-            buffer.events.pop_front();
-        }
+        let number = buffer.events.last_number() + 1;
+        buffer.events.push(ClusterEvent { number, id, cause, at, kind });
         buffer.version += 1;
     }
 
@@ -175,9 +176,7 @@ impl EventHistory {
     /// Facts after a number, oldest first, and whether some in between are no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
-        let first = buffer.events.front().map_or(number + 1, |event| event.number);
-        let from = usize::try_from((number + 1).saturating_sub(first)).unwrap_or(usize::MAX);
-        (buffer.events.iter().skip(from).cloned().collect(), first > number + 1)
+        (buffer.events.after(number).cloned().collect(), buffer.events.missed_after(number) > 0)
     }
 }
 

@@ -6,11 +6,11 @@
 
 use super::super::Observer;
 use super::event_ring::NewClusterEvent;
+use crate::event_buffer::EventBuffer;
 use crate::view::{EventKind as Shown, PartitionName, wall_at};
 use kafkarium_engine::observe::{EventKind, GroupEvent};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
-use std::collections::VecDeque;
 
 /// How many events are kept.
 const CAPACITY: usize = 10_000;
@@ -29,14 +29,11 @@ struct EventLogEntry {
 
 /// The latest events, one entry each, with their topic, partition or group.
 #[derive(Debug, Clone, Default)]
-pub(in super::super) struct EventLog(VecDeque<EventLogEntry>);
+pub(in super::super) struct EventLog(EventBuffer<EventLogEntry, CAPACITY>);
 
 impl EventLog {
     pub(in super::super) fn add(&mut self, new: &NewClusterEvent) {
-        if self.0.len() == CAPACITY {
-            self.0.pop_front();
-        }
-        self.0.push_back(EventLogEntry {
+        self.0.push(EventLogEntry {
             at_ms: new.at_ms,
             kind: new.kind,
             text: new.text.clone(),
@@ -49,7 +46,7 @@ impl EventLog {
 
     /// Adds the topic or group of this event to the last entry, which was made from it.
     pub(in super::super) fn annotate_last(&mut self, event: &EventKind) {
-        let Some(last) = self.0.back_mut() else { return };
+        let Some(last) = self.0.newest_mut() else { return };
         match event {
             EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic } => {
                 last.topic = Some(topic.clone());

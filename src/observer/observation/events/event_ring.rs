@@ -8,6 +8,7 @@
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
 use super::event_log::EventLog;
+use crate::event_buffer::{EventBuffer, NumberedEvent};
 use crate::view::{EventKind, PartitionName, Timeline, TimelineEvent};
 use kafkarium_engine::observe::EventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -62,6 +63,12 @@ pub(in super::super) struct NewClusterEvent {
     pub(in super::super) partition: Option<(PartitionId, PartitionName)>,
     /// It lasts until it is closed.
     pub(in super::super) is_ongoing: bool,
+}
+
+impl NumberedEvent for ClusterEvent {
+    fn number(&self) -> u64 {
+        self.id
+    }
 }
 
 impl ClusterEvent {
@@ -132,7 +139,8 @@ enum EventLink {
 /// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct EventRing {
-    ring: VecDeque<ClusterEvent>,
+    ring: EventBuffer<ClusterEvent, EVENTS_MAX>,
+    /// In a state of a recording, the ring also has later events.
     last_id: u64,
     links: HashMap<EventId, EventLink>,
     order: VecDeque<EventId>,
@@ -175,13 +183,8 @@ impl EventRing {
         self.link(event, EventLink::Cause(cause));
     }
 
-    fn index_of(&self, id: u64) -> Option<usize> {
-        let first = self.ring.front()?.id;
-        usize::try_from(id.checked_sub(first)?).ok().filter(|index| *index < self.ring.len())
-    }
-
     pub(in super::super) fn get(&self, id: u64) -> Option<&ClusterEvent> {
-        self.ring.get(self.index_of(id)?)
+        self.ring.by_number(id)
     }
 
     /// Adds a fact, and returns the id of the fact that it is or is combined with.
@@ -190,10 +193,8 @@ impl EventRing {
         self.log.add(&new);
         new.cause = self.decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
-        let id = self.merge_target(&new).unwrap_or(0);
-        let id = match self.index_of(id) {
-            Some(index) => {
-                let entry = &mut self.ring[index];
+        let id = match self.merge_target(&new).and_then(|id| self.ring.by_number_mut(id)) {
+            Some(entry) => {
                 entry.count += 1;
                 entry.partition = None;
                 entry.open += u32::from(new.is_ongoing);
@@ -213,14 +214,7 @@ impl EventRing {
 
     fn push(&mut self, new: &NewClusterEvent) -> u64 {
         self.last_id += 1;
-        if self.ring.len() == EVENTS_MAX
-            && let Some(evicted) = self.ring.pop_front()
-            && self.ongoing.contains(&evicted.id)
-        {
-            Arc::make_mut(&mut self.ongoing).remove(&evicted.id);
-            Arc::make_mut(&mut self.ongoing_for).retain(|_, id| *id != evicted.id);
-        }
-        self.ring.push_back(ClusterEvent {
+        let evicted = self.ring.push(ClusterEvent {
             id: self.last_id,
             event: new.event,
             cause: new.cause,
@@ -235,6 +229,10 @@ impl EventRing {
             partition: new.partition.as_ref().map(|(_, name)| name.clone()),
             count: 1,
         });
+        if let Some(evicted) = evicted.filter(|evicted| self.ongoing.contains(&evicted.id)) {
+            Arc::make_mut(&mut self.ongoing).remove(&evicted.id);
+            Arc::make_mut(&mut self.ongoing_for).retain(|_, id| *id != evicted.id);
+        }
         self.last_id
     }
 
@@ -266,8 +264,8 @@ impl EventRing {
 
     /// Sets the brokers between which a fact's links are: it is a problem of each.
     pub(in super::super) fn set_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
-        if let Some(index) = self.index_of(id) {
-            self.ring[index].ends = ends;
+        if let Some(entry) = self.ring.by_number_mut(id) {
+            entry.ends = ends;
         }
     }
 
@@ -295,8 +293,7 @@ impl EventRing {
     }
 
     fn end_one(&mut self, id: u64, at_ms: u64) {
-        let Some(index) = self.index_of(id) else { return };
-        let entry = &mut self.ring[index];
+        let Some(entry) = self.ring.by_number_mut(id) else { return };
         if entry.open > 0 {
             self.revision += 1;
             entry.open -= 1;
@@ -325,8 +322,7 @@ impl EventRing {
     pub(in super::super) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.resolve(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
-        let later = self.index_of(first.id).map_or(self.ring.len(), |index| index + 1);
-        for entry in self.ring.range(later..).filter(|entry| entry.at_ms <= until_ms) {
+        for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
             let cause = entry.cause.and_then(|cause| self.resolve(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
                 known.insert(entry.id);
@@ -374,25 +370,19 @@ impl EventRing {
     /// The facts after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
     /// than `after`: then no fact is returned, and some are reported as missing.
     pub(in super::super) fn after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
-        let first = self.ring.front().map_or(self.last_id + 1, |entry| entry.id);
-        let has_gap = after > self.last_id || first > after + 1;
-        let new = self.ring.iter().filter(|entry| entry.id > after);
-        (new.map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
+        let has_gap = after > self.last_id || self.ring.missed_after(after) > 0;
+        (self.ring.after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
     }
 
     /// The lasting facts without the ring, for a recording, whose states share one ring.
     pub(in super::super) fn ongoing_only(&self) -> EventRing {
         EventRing {
-            ring: VecDeque::new(),
-            links: HashMap::new(),
-            order: VecDeque::new(),
             last_id: self.last_id,
             ongoing_for: Arc::clone(&self.ongoing_for),
             ongoing: Arc::clone(&self.ongoing),
             last_host_event: self.last_host_event,
-            since_ms: None,
             revision: self.revision,
-            log: EventLog::default(),
+            ..EventRing::default()
         }
     }
 
