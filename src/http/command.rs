@@ -5,13 +5,15 @@
 //!
 //! Not here: the commands, and access control (`guard`).
 
-use super::exchange::{HttpError, HttpRequest};
-use hyper::{StatusCode, header};
+use super::request::{HttpError, read_body};
+use axum::extract::Request;
+use axum::http::{StatusCode, header};
 use kafkarium_command::{JsonReply, run_line};
 use kafkarium_observer::cluster_api::ClusterApi;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
+use utoipa::ToSchema;
 
 /// Commands that run at once, at most.
 pub(super) const CONCURRENT_COMMANDS_MAX: usize = 64;
@@ -19,27 +21,29 @@ pub(super) const CONCURRENT_COMMANDS_MAX: usize = 64;
 const LENGTH_MAX: usize = 1 << 20;
 
 /// A command.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub struct CommandBody {
+#[schema(as = Line)]
+pub(super) struct CommandBody {
     /// A line of the command language: `kill leader of orders-0`.
-    pub line: String,
+    line: String,
 }
 
 /// Reads the line.
 ///
 /// # Errors
 /// What is wrong with the request.
-async fn read_line(request: HttpRequest) -> Result<String, HttpError> {
-    let kind = request.headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+async fn read_line(request: Request) -> Result<String, HttpError> {
+    let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();
     if !kind.eq_ignore_ascii_case("application/json") {
         let reason = "a command is JSON: `Content-Type: application/json` and {\"line\": \"status\"}";
-        return Err((StatusCode::UNSUPPORTED_MEDIA_TYPE, reason.to_owned()));
+        return Err(HttpError(StatusCode::UNSUPPORTED_MEDIA_TYPE, reason.to_owned()));
     }
-    let body = request.read_body(LENGTH_MAX).await?;
+    let body = read_body(request, LENGTH_MAX).await?;
     let parsed = serde_json::from_slice::<CommandBody>(&body);
-    let parsed = parsed.map_err(|error| (StatusCode::BAD_REQUEST, format!("no {{\"line\": \"…\"}}: {error}")))?;
+    let parsed =
+        parsed.map_err(|error| HttpError(StatusCode::BAD_REQUEST, format!("no {{\"line\": \"…\"}}: {error}")))?;
     Ok(parsed.line)
 }
 
@@ -50,14 +54,16 @@ async fn read_line(request: HttpRequest) -> Result<String, HttpError> {
 pub(super) async fn run(
     api: Arc<dyn ClusterApi>,
     permits: &Arc<Semaphore>,
-    request: HttpRequest,
+    request: Request,
 ) -> Result<JsonReply, HttpError> {
     let line = read_line(request).await?;
-    let busy = |_| (StatusCode::SERVICE_UNAVAILABLE, format!("{CONCURRENT_COMMANDS_MAX} commands are running already"));
+    let busy = |_| {
+        HttpError(StatusCode::SERVICE_UNAVAILABLE, format!("{CONCURRENT_COMMANDS_MAX} commands are running already"))
+    };
     let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
     let running = tokio::task::spawn_blocking(move || {
         let _permit = permit;
         JsonReply::from(run_line(&line, &*api))
     });
-    running.await.map_err(|_| (StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
+    running.await.map_err(|_| HttpError(StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
 }

@@ -6,14 +6,14 @@
 //!
 //! Not here: the content of an event (`ClusterApi::events_after`).
 
-use super::exchange::BodyStream;
-use hyper::body::Bytes;
+use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::response::{IntoResponse, Response};
+use futures_util::{StreamExt, stream};
 use kafkarium_observer::cluster_api::{ClusterApi, EventPage};
-use serde_json::{Value, json};
-use std::collections::VecDeque;
-use std::pin::Pin;
+use kafkarium_observer::event_buffer::{EventBuffer, NumberedEvent};
+use serde_json::json;
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::sync::watch;
 
@@ -27,12 +27,13 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How often an idle reader gets a comment, which shows whether it is still connected.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
+/// How long a browser waits before it connects again.
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// The start position of a reader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum StreamStart {
     /// With the next event.
-    #[default]
     Now,
     /// With the oldest event in the ring since a moment, in milliseconds of cluster time.
     Moment(u64),
@@ -40,20 +41,24 @@ pub(super) enum StreamStart {
     After(u64),
 }
 
-#[derive(Debug, Default)]
-struct EventRing {
-    /// The time of each event, and its frame.
-    events: VecDeque<(u64, Bytes)>,
-    bytes: usize,
-    /// The number of the newest event.
-    last: u64,
+/// An event with its JSON as text, which is encoded once for all readers.
+#[derive(Debug)]
+struct EncodedEvent {
+    number: u64,
+    at_ms: u64,
+    data: Box<str>,
 }
 
-impl EventRing {
-    /// The number of the oldest event in the ring.
-    fn first(&self) -> u64 {
-        self.last + 1 - self.events.len() as u64
+impl NumberedEvent for EncodedEvent {
+    fn number(&self) -> u64 {
+        self.number
     }
+}
+
+#[derive(Debug, Default)]
+struct EventRing {
+    events: EventBuffer<EncodedEvent, RING_EVENTS_MAX>,
+    bytes: usize,
 }
 
 /// Polls the cluster for events, and keeps them in a ring buffer that all readers share.
@@ -78,53 +83,61 @@ impl EventHub {
         self.ring.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn frame(&self, number: u64, line: &Value) -> Bytes {
-        Bytes::from(format!("id: {:x}-{number}\ndata: {line}\n\n", self.run_id))
+    fn event_id(&self, number: u64) -> String {
+        format!("{:x}-{number}", self.run_id)
+    }
+
+    /// The bytes of an event in a response.
+    fn frame_len(&self, event: &EncodedEvent) -> usize {
+        "id: \ndata: \n\n".len() + self.event_id(event.number).len() + event.data.len()
     }
 
     /// Adds new events.
     fn add(&self, page: EventPage) {
         let mut ring = self.ring();
-        let gap = page.has_gap.then(|| (ring.events.back().map_or(0, |(at_ms, _)| *at_ms), json!({ "event": "gap" })));
+        let gap = page.has_gap.then(|| (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" })));
         for (at_ms, line) in gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json))) {
-            ring.last += 1;
-            let frame = self.frame(ring.last, &line);
-            ring.bytes += frame.len();
-            ring.events.push_back((at_ms, frame));
+            let event = EncodedEvent { number: ring.events.last_number() + 1, at_ms, data: line.to_string().into() };
+            ring.bytes += self.frame_len(&event);
+            ring.bytes -= ring.events.push(event).map_or(0, |dropped| self.frame_len(&dropped));
         }
-        while ring.events.len() > RING_EVENTS_MAX || ring.bytes > RING_BYTES_MAX {
-            let Some((_, dropped)) = ring.events.pop_front() else { break };
-            ring.bytes -= dropped.len();
+        // The newest event stays, because the next number follows from it.
+        while ring.bytes > RING_BYTES_MAX && ring.events.len() > 1 {
+            ring.bytes -= ring.events.pop_oldest().map_or(0, |dropped| self.frame_len(&dropped));
         }
-        let last = ring.last;
+        let last = ring.events.last_number();
         drop(ring);
         self.last.send_if_modified(|known| std::mem::replace(known, last) != last);
     }
 
     /// The number after which a reader starts.
     fn start_position(&self, from: StreamStart) -> u64 {
-        let ring = self.ring();
+        let events = &self.ring().events;
         match from {
-            StreamStart::Now => ring.last,
+            StreamStart::Now => events.last_number(),
             StreamStart::After(number) => number,
             StreamStart::Moment(at_ms) => {
                 // A simulated cluster may have gone back in time: the first event of that time counts.
-                let before = ring.events.iter().take_while(|(at, _)| *at < at_ms).count();
-                ring.first() + before as u64 - 1
+                let first = events.iter().find(|event| event.at_ms >= at_ms);
+                first.map_or(events.last_number(), |event| event.number - 1)
             }
         }
     }
 
     /// The next event after a number, with its own number. Dropped events are reported as one event.
-    fn next_after(&self, after: u64) -> Option<(u64, Bytes)> {
-        let ring = self.ring();
-        let first = ring.first();
-        if after + 1 < first {
-            let missed = first - 1 - after;
-            return Some((first - 1, self.frame(first - 1, &json!({ "event": "gap", "missed": missed }))));
+    fn next_after(&self, after: u64) -> Option<(u64, Event)> {
+        let events = &self.ring().events;
+        let frame = |number, data: &str| (number, Event::default().id(self.event_id(number)).data(data));
+        match events.missed_after(after) {
+            0 => events.after(after).next().map(|event| frame(event.number, &event.data)),
+            missed => Some(frame(after + missed, &json!({ "event": "gap", "missed": missed }).to_string())),
         }
-        let index = usize::try_from(after + 1 - first).ok()?;
-        ring.events.get(index).map(|(_, frame)| (after + 1, frame.clone()))
+    }
+
+    /// Waits for the next event after a number; `None` when the server ends.
+    async fn wait_for_next(&self, after: u64) -> Option<(u64, Event)> {
+        self.last.subscribe().wait_for(|last| *last > after).await.ok()?;
+        self.next_after(after)
     }
 
     /// Parses the id of an event; an id of another run is before all events.
@@ -135,9 +148,13 @@ impl EventHub {
     }
 
     /// Returns all events from a position on, as long as the client is connected.
-    pub(super) fn subscribe(self: Arc<Self>, from: StreamStart) -> EventStream {
-        let (position, changed) = (self.start_position(from), self.last.subscribe());
-        EventStream(Box::pin(EventCursor { events: self, position, changed, has_started: false }.next()))
+    pub(super) fn subscribe(self: Arc<Self>, from: StreamStart) -> Response {
+        let events = stream::unfold((self.start_position(from), self), |(position, hub)| async move {
+            let (position, event) = hub.wait_for_next(position).await?;
+            Some((event, (position, hub)))
+        });
+        let frames = stream::iter([Event::default().retry(RECONNECT_DELAY)]).chain(events).map(Ok::<_, Infallible>);
+        Sse::new(frames).keep_alive(KeepAlive::new().interval(KEEPALIVE_INTERVAL)).into_response()
     }
 
     /// Reads new events, as long as it is polled.
@@ -158,52 +175,6 @@ impl EventHub {
     }
 }
 
-/// The next frame, and the position after it.
-type NextFrame = Option<(Bytes, EventCursor)>;
-
-/// The position of a client in the ring.
-struct EventCursor {
-    events: Arc<EventHub>,
-    /// The number of the last event that it got.
-    position: u64,
-    changed: watch::Receiver<u64>,
-    has_started: bool,
-}
-
-impl EventCursor {
-    /// Waits for the next frame; `None` when the server ends.
-    async fn next(mut self) -> NextFrame {
-        if !std::mem::replace(&mut self.has_started, true) {
-            return Some((Bytes::from_static(b"retry: 1000\n\n"), self));
-        }
-        loop {
-            self.changed.mark_unchanged();
-            if let Some((position, frame)) = self.events.next_after(self.position) {
-                self.position = position;
-                return Some((frame, self));
-            }
-            match tokio::time::timeout(KEEPALIVE_INTERVAL, self.changed.changed()).await {
-                Ok(Ok(())) => {}
-                Ok(Err(_)) => return None,
-                Err(_) => return Some((Bytes::from_static(b":\n\n"), self)),
-            }
-        }
-    }
-}
-
-/// The body of a response with events.
-pub(super) struct EventStream(Pin<Box<dyn Future<Output = NextFrame> + Send>>);
-
-impl BodyStream for EventStream {
-    fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        self.0.as_mut().poll(context).map(|next| {
-            let (frame, cursor) = next?;
-            self.0 = Box::pin(cursor.next());
-            Some(frame)
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -216,13 +187,15 @@ mod tests {
 
     /// The data of the next `count` events.
     async fn read(events: &Arc<EventHub>, from: StreamStart, count: usize) -> Vec<String> {
-        let mut reader = Arc::clone(events).subscribe(from);
+        let mut reader = Arc::clone(events).subscribe(from).into_body().into_data_stream();
         let mut frames = Vec::new();
         // The first frame has no event.
         while frames.len() <= count {
-            let frame = std::future::poll_fn(|context| reader.poll_next(context)).await.expect("it goes on");
+            let frame = reader.next().await.expect("it goes on").expect("a frame");
             frames.push(String::from_utf8(frame.to_vec()).expect("text"));
         }
+        assert_eq!(frames[0], "retry: 1000\n\n");
+        assert!(frames[1].starts_with("id: ") && frames[1].ends_with("}\n\n"), "{frames:?}");
         let data = |frame: String| frame.lines().find_map(|line| line.strip_prefix("data: ").map(str::to_owned));
         frames.into_iter().filter_map(data).collect()
     }

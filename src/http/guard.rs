@@ -7,11 +7,10 @@
 //!
 //! Not here: the requests. Commands also need their own content type (`command`).
 
-use super::exchange::HttpError;
+use super::request::HttpError;
+use axum::http::{HeaderMap, HeaderName, StatusCode, Uri, header};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hyper::header::{self, HeaderName};
-use hyper::{HeaderMap, StatusCode, Uri};
 use kafkarium_client::secret::Secret;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use std::net::IpAddr;
@@ -70,12 +69,12 @@ impl AccessGuard {
                 let given = text(&header::AUTHORIZATION).and_then(parse_token);
                 if given.as_deref().map(hash).as_ref() != Some(token) {
                     let reason = "this needs the token: `Authorization: Bearer TOKEN`";
-                    return Err((StatusCode::UNAUTHORIZED, reason.to_owned()));
+                    return Err(HttpError(StatusCode::UNAUTHORIZED, reason.to_owned()));
                 }
             }
             None if !is_loopback(host_of(host)) => {
                 let reason = "without --http-token this answers only requests to localhost or a loopback address";
-                return Err((StatusCode::FORBIDDEN, reason.to_owned()));
+                return Err(HttpError(StatusCode::FORBIDDEN, reason.to_owned()));
             }
             None => {}
         }
@@ -86,7 +85,7 @@ impl AccessGuard {
             None => text(&SEC_FETCH_SITE).is_some_and(|site| !matches!(site, "same-origin" | "none")),
         };
         if is_foreign {
-            return Err((StatusCode::FORBIDDEN, "pages of other sites are not answered".to_owned()));
+            return Err(HttpError(StatusCode::FORBIDDEN, "pages of other sites are not answered".to_owned()));
         }
         Ok(())
     }
@@ -100,7 +99,7 @@ mod tests {
         let guard = AccessGuard::new(token.map(Secret::from).as_ref());
         let headers =
             headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
-        guard.check(&headers.collect()).map_or_else(|(status, _)| status.as_u16(), |()| 200)
+        guard.check(&headers.collect()).map_or_else(|HttpError(status, _)| status.as_u16(), |()| 200)
     }
 
     #[test]

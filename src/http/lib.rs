@@ -14,10 +14,11 @@
 
 mod command;
 mod events;
-mod exchange;
 mod guard;
 mod lag;
 pub mod metrics;
+mod openapi;
+mod request;
 mod routes;
 mod schema_registry;
 mod server;

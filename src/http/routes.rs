@@ -1,30 +1,35 @@
 //! The endpoints and their description.
 //!
-//! Invariant: `openapi.json` describes every response. `tests/it/openapi.rs` checks it against OpenAPI and against real
-//! responses.
+//! Invariant: the OpenAPI document describes every response. It is derived from the handlers, whose comments are its
+//! texts, and from the types of their responses. `tests/it/openapi.rs` checks it against OpenAPI and against real responses.
 //!
 //! Not here: connections (`server`), access control (`guard`), metrics (`metrics`).
 
-use super::command;
+use super::command::{self, CommandBody};
 use super::events::{EventHub, StreamStart};
-use super::exchange::{
-    HttpError, HttpRequest, HttpService, Response, ResponseBody, ResponseFuture, Route, RouteError, dispatch, json,
-    response, response_with_body, text, with_allow_header,
-};
 use super::guard::AccessGuard;
 use super::lag::WatermarkHistory;
 use super::metrics;
-use hyper::body::Incoming;
-use hyper::header::{self, HeaderValue};
-use hyper::{Method, StatusCode};
-use kafkarium_command::{Command, PipelineRecordsArgs, Reply};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, NameFilter, ReportScope, TopicLedger};
-use kafkarium_observer::view::LedgerView;
+use super::openapi::{CommonParts, StatusSchema};
+use super::request::{ErrorBody, HttpError, QueryParams};
+use axum::extract::{Query, Request, State};
+use axum::http::{HeaderMap, StatusCode, header};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodRouter, get, post};
+use axum::{Json, Router};
+use kafkarium_command::{Command, JsonReply, PipelineRecordsArgs, Reply};
+use kafkarium_observer::cluster_api::{
+    BrokerReport, ClusterApi, ClusterReport, GroupReport, NameFilter, PartitionReport, ReportScope, TopicLedger,
+    TopicReport,
+};
+use kafkarium_observer::view::{LedgerView, Pipelines};
 use serde::Serialize;
 use serde_json::Value;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
+use utoipa::{OpenApi, ToSchema};
 
 /// The timeout for queries of the cluster's state.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -35,35 +40,17 @@ pub(super) type ReportRequest = (ReportScope, oneshot::Sender<Arc<ClusterReport>
 /// The state of all handlers.
 pub(super) struct ApiState {
     pub(super) api: Arc<dyn ClusterApi>,
-    pub(super) guard: AccessGuard,
     pub(super) events: Arc<EventHub>,
     pub(super) commands: Arc<Semaphore>,
     pub(super) report_requests: mpsc::Sender<ReportRequest>,
     pub(super) watermarks: Mutex<WatermarkHistory>,
 }
 
-/// The body of an error.
-#[derive(Debug, Serialize)]
-struct ErrorBody {
-    /// In a sentence.
-    error: String,
-}
-
-/// A refusal as a response.
-fn error_response((status, error): HttpError) -> Response {
-    json(status, &ErrorBody { error })
-}
-
 type HandlerResult<T = Response> = Result<T, HttpError>;
-type SharedState = Arc<ApiState>;
-
-/// A successful response in JSON.
-fn json_ok(value: &impl Serialize) -> HandlerResult {
-    Ok(json(StatusCode::OK, value))
-}
+type SharedState = State<Arc<ApiState>>;
 
 fn unavailable_error<E>(_: E) -> HttpError {
-    (StatusCode::SERVICE_UNAVAILABLE, "the cluster does not say how it is".to_owned())
+    HttpError(StatusCode::SERVICE_UNAVAILABLE, "the cluster does not say how it is".to_owned())
 }
 
 impl ApiState {
@@ -87,42 +74,54 @@ impl ApiState {
 
 /// Runs a command of the command language, and answers when it has ended.
 ///
-/// The response is the output of `kafkarium ctl --output json`; `ok` and `exit_code` show whether the command
-/// succeeded.
-async fn command(service: SharedState, request: HttpRequest) -> HandlerResult {
-    json_ok(&command::run(Arc::clone(&service.api), &service.commands, request).await?)
+/// The response is that of `kafkarium ctl --output json`; `ok` and `exit_code` say whether the command succeeded.
+#[utoipa::path(post, path = "/command", operation_id = "command", request_body = CommandBody, responses(
+    (status = 200, description = "The result of the command", body = JsonReply),
+    (status = "4XX", description = "The request is invalid", body = ErrorBody),
+    (status = 503, description = "Too many commands are running", body = ErrorBody),
+))]
+async fn command(State(service): SharedState, request: Request) -> HandlerResult<Json<JsonReply>> {
+    command::run(Arc::clone(&service.api), &service.commands, request).await.map(Json)
 }
 
-/// How the cluster is: its brokers, partitions, faults and records.
+/// The state of the cluster: brokers, partitions, faults and records.
 ///
-/// The same as the `data` of the command `status`.
-async fn status(service: SharedState, _: HttpRequest) -> HandlerResult {
+/// The `data` of the command `status`.
+#[utoipa::path(get, path = "/status", operation_id = "status",
+    responses((status = 200, description = "The state", body = StatusSchema)))]
+async fn status(State(service): SharedState) -> HandlerResult<Json<Value>> {
     reply_data(service.call_api(|api| api.execute(Command::Status)).await?)
 }
 
-fn reply_data(reply: Reply) -> HandlerResult {
+fn reply_data(reply: Reply) -> HandlerResult<Json<Value>> {
     match reply {
-        Reply::Done { data, .. } => json_ok(&data),
-        Reply::Failed { reason, .. } => Err((StatusCode::SERVICE_UNAVAILABLE, reason)),
+        Reply::Done { data, .. } => Ok(Json(data)),
+        Reply::Failed { reason, .. } => Err(HttpError(StatusCode::SERVICE_UNAVAILABLE, reason)),
     }
 }
 
-/// Which applications write and read which topics, and how much.
+/// The applications that write and read topics, with their rates.
 ///
-/// The same as the `data` of the command `pipelines`.
-async fn pipelines(service: SharedState, _: HttpRequest) -> HandlerResult {
+/// The `data` of the command `pipelines`.
+#[utoipa::path(get, path = "/pipelines", operation_id = "pipelines",
+    responses((status = 200, description = "The applications and topics", body = Pipelines)))]
+async fn pipelines(State(service): SharedState) -> HandlerResult<Json<Value>> {
     let command = Command::Pipelines { name: None, tapping: PipelineRecordsArgs::default() };
     reply_data(service.call_api(|api| api.execute(command)).await?)
 }
 
-/// All brokers, by id.
-async fn brokers(service: SharedState, _: HttpRequest) -> HandlerResult {
-    json_ok(&service.report(ReportScope::BROKERS).await?.brokers)
+/// All brokers, ordered by id.
+#[utoipa::path(get, path = "/brokers", operation_id = "brokers",
+    responses((status = 200, description = "The brokers", body = [BrokerReport])))]
+async fn brokers(State(service): SharedState) -> HandlerResult {
+    Ok(Json(&service.report(ReportScope::BROKERS).await?.brokers).into_response())
 }
 
-/// All topics, by name.
-async fn topics(service: SharedState, _: HttpRequest) -> HandlerResult {
-    json_ok(&service.report(partition_scope(None)).await?.topics())
+/// All topics, ordered by name.
+#[utoipa::path(get, path = "/topics", operation_id = "topics",
+    responses((status = 200, description = "The topics", body = [TopicReport])))]
+async fn topics(State(service): SharedState) -> HandlerResult<Json<Vec<TopicReport>>> {
+    Ok(Json(service.report(partition_scope(None)).await?.topics()))
 }
 
 /// The partitions of one topic, or of all, and no groups.
@@ -134,20 +133,28 @@ fn choice_of(name: Option<&str>) -> NameFilter {
     name.map_or(NameFilter::All, |name| NameFilter::One(name.to_owned()))
 }
 
-/// All partitions with their replicas, by name.
-async fn partitions(service: SharedState, request: HttpRequest) -> HandlerResult {
-    let [topic] = request.query_params(["topic"])?;
-    json_ok(&service.report(partition_scope(topic)).await?.partitions)
+/// Partitions with their replicas, ordered by name.
+#[utoipa::path(get, path = "/partitions", operation_id = "partitions",
+    params(("topic" = Option<String>, Query, description = "Only this topic")),
+    responses((status = 200, description = "The partitions", body = [PartitionReport])))]
+async fn partitions(State(service): SharedState, query: Query<QueryParams>) -> HandlerResult {
+    let [topic] = query.only(["topic"])?;
+    Ok(Json(&service.report(partition_scope(topic)).await?.partitions).into_response())
 }
 
-/// All consumer groups with their members and offsets, by name.
-async fn groups(service: SharedState, request: HttpRequest) -> HandlerResult {
-    let [group] = request.query_params(["group"])?;
-    json_ok(&service.report(ReportScope { partitions: NameFilter::None, groups: choice_of(group) }).await?.groups)
+/// Consumer groups with their members and offsets, ordered by name.
+#[utoipa::path(get, path = "/groups", operation_id = "groups",
+    params(("group" = Option<String>, Query, description = "Only the group with this name")),
+    responses((status = 200, description = "The groups", body = [GroupReport])))]
+async fn groups(State(service): SharedState, query: Query<QueryParams>) -> HandlerResult {
+    let [group] = query.only(["group"])?;
+    let report = service.report(ReportScope { partitions: NameFilter::None, groups: choice_of(group) }).await?;
+    Ok(Json(&report.groups).into_response())
 }
 
 /// What became of acknowledged records.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Accounts)]
 struct LedgerResponse {
     /// Records that were acknowledged to any producer; `null` for attached and simulated clusters, where this is
     /// unknown
@@ -162,78 +169,109 @@ struct LedgerResponse {
     own: Option<LedgerView>,
 }
 
-/// The records that were acknowledged to any producer, and how many of them are lost.
-async fn ledger(service: SharedState, request: HttpRequest) -> HandlerResult {
-    let [topic] = request.query_params(["topic"])?;
+/// The records that were acknowledged to producers, and how many of them are lost.
+#[utoipa::path(get, path = "/ledger", operation_id = "ledger",
+    params(("topic" = Option<String>, Query, description = "Only this topic")),
+    responses((status = 200, description = "The ledger", body = LedgerResponse)))]
+async fn ledger(State(service): SharedState, query: Query<QueryParams>) -> HandlerResult<Json<LedgerResponse>> {
+    let [topic] = query.only(["topic"])?;
     let own = service.report(ReportScope::BROKERS).await?.ledger;
     let topics = service.call_api(|api| api.ledger()).await?;
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
     let topics = topics.map(|topics| topics.into_iter().filter(is_wanted).collect::<Vec<_>>());
     let sum = |of: fn(&TopicLedger) -> u64| topics.as_ref().map(|topics| topics.iter().map(of).sum());
     let (acked, lost, unchecked) = (sum(|one| one.acked), sum(|one| one.lost), sum(|one| one.unchecked));
-    json_ok(&LedgerResponse { acked, lost, unchecked, topics, own })
+    Ok(Json(LedgerResponse { acked, lost, unchecked, topics, own }))
 }
 
-/// Events as they occur (server-sent events): the JSON objects that `serve` prints, one for each event.
+/// Events as they occur (server-sent events), each a JSON object as `serve` writes it.
 ///
-/// `{"event":"gap"}` means that events are missing; `missed` has their number if it is known.
-///
-/// `from_ms` starts with the events since this moment, in milliseconds of the cluster's time. `after` starts after the
-/// event with this id, as the header `Last-Event-ID` does.
-async fn events(service: SharedState, request: HttpRequest) -> HandlerResult {
-    let [from_ms, after] = request.query_params(["from_ms", "after"])?;
-    let last = request.headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    let wrong = |problem: String| (StatusCode::BAD_REQUEST, problem);
+/// `{"event":"gap"}` stands for events that are no longer kept; `missed` is their number, if it is known.
+#[utoipa::path(get, path = "/events", operation_id = "events",
+    params(
+        ("from_ms" = Option<u64>, Query,
+            description = "Begin with events since this time, in milliseconds of cluster time; 0: with all events that are kept. Default: new events only"),
+        ("after" = Option<String>, Query, description = "Begin after the event with this id, like the header `Last-Event-ID`"),
+    ),
+    responses((status = 200, description = "The events", body = String, content_type = "text/event-stream")))]
+async fn events(State(service): SharedState, query: Query<QueryParams>, headers: HeaderMap) -> HandlerResult {
+    let [from_ms, after] = query.only(["from_ms", "after"])?;
+    let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
+    let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
     let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is no number"))));
     let from = match (last.or(after), from_ms.transpose()?) {
         (Some(id), _) => service.events.parse_id(id).ok_or_else(|| wrong(format!("{id:?} is no event's id")))?,
         (None, Some(at_ms)) => StreamStart::Moment(at_ms),
         (None, None) => StreamStart::Now,
     };
-    let events = Arc::clone(&service.events).subscribe(from);
-    Ok(response_with_body(StatusCode::OK, "text/event-stream", ResponseBody::Stream(Box::new(events))))
+    Ok(Arc::clone(&service.events).subscribe(from))
 }
 
-/// What was seen of the cluster in the last ten minutes, as a file that `kafkarium open` shows.
-async fn recording(service: SharedState, _: HttpRequest) -> HandlerResult {
-    let file = service.call_api(|api| api.recording()).await?.map_err(|reason| (StatusCode::NOT_FOUND, reason))?;
-    let mut response = response(StatusCode::OK, "application/octet-stream", file);
-    let name = HeaderValue::from_static("attachment; filename=\"cluster.krec\"");
-    response.headers_mut().insert(header::CONTENT_DISPOSITION, name);
-    Ok(response)
+/// A recording of the last ten minutes, as a file for `kafkarium open`.
+#[utoipa::path(get, path = "/recording", operation_id = "recording", responses(
+    (status = 200, description = "The recording", content_type = "application/octet-stream"),
+    (status = 404, description = "The reason why there is no recording", body = ErrorBody),
+))]
+async fn recording(State(service): SharedState) -> HandlerResult {
+    let file = service.call_api(|api| api.recording()).await?;
+    let file = file.map_err(|reason| HttpError(StatusCode::NOT_FOUND, reason))?;
+    Ok(([(header::CONTENT_DISPOSITION, "attachment; filename=\"cluster.krec\"")], file).into_response())
 }
 
 /// Metrics for Prometheus.
-async fn metrics(service: SharedState, _: HttpRequest) -> HandlerResult {
+#[utoipa::path(get, path = "/metrics", operation_id = "metrics",
+    responses((status = 200, description = "Prometheus' text format", body = String)))]
+async fn metrics(State(service): SharedState) -> HandlerResult {
     let report = service.report(ReportScope::default()).await?;
     let page = {
         let mut watermarks = service.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
         watermarks.record(&report);
         metrics::render_page(&report, &watermarks)
     };
-    Ok(response(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", page))
+    Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], page).into_response())
 }
 
-/// Whether the program answers.
-async fn healthz(_: SharedState, _: HttpRequest) -> HandlerResult {
-    Ok(text("ok\n"))
+/// Whether the program responds.
+#[utoipa::path(get, path = "/healthz", operation_id = "healthz", security(),
+    responses((status = 200, description = "It responds", body = String)))]
+async fn healthz() -> &'static str {
+    "ok\n"
 }
 
-/// Whether a produce with `acks=all` would succeed.
-async fn readyz(service: SharedState, _: HttpRequest) -> HandlerResult {
+/// Whether a produce request with `acks=all` would succeed.
+#[utoipa::path(get, path = "/readyz", operation_id = "readyz", security(), responses(
+    (status = 200, description = "The cluster is ready", body = String),
+    (status = 503, description = "The reason why the cluster is not ready", body = ErrorBody),
+))]
+async fn readyz(State(service): SharedState) -> HandlerResult<&'static str> {
     match service.call_api(|api| api.check_ready()).await? {
-        Ok(()) => Ok(text("ok\n")),
-        Err(reason) => Err((StatusCode::SERVICE_UNAVAILABLE, reason)),
+        Ok(()) => Ok("ok\n"),
+        Err(reason) => Err(HttpError(StatusCode::SERVICE_UNAVAILABLE, reason)),
     }
 }
 
-/// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with [`guarded_routes`] and [`public_routes`], the rules of
-/// OpenAPI, and real responses.
-pub const OPENAPI_JSON: &str = include_str!("openapi.json");
+#[derive(OpenApi)]
+#[openapi(
+    info(
+        title = "kafkarium",
+        description = "A Kafka-compatible cluster that kafkarium hosts or monitors: commands, state, events and metrics.",
+    ),
+    servers((url = "http://127.0.0.1:9308", description = "The default address of `--http`")),
+    security((), ("token" = [])),
+    paths(command, status, pipelines, brokers, topics, partitions, groups, ledger, events, recording, metrics, healthz, readyz),
+    modifiers(&CommonParts),
+)]
+struct ApiDoc;
+
+/// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with the routes, the rules of OpenAPI, and real responses.
+pub static OPENAPI_JSON: LazyLock<String> = LazyLock::new(|| {
+    // The descriptions are comments of Rust types, and their readers know JSON.
+    ApiDoc::openapi().to_pretty_json().expect("the description is JSON").replace("`None`", "`null`") + "\n"
+});
 
 /// Each endpoint, and its response in a sentence.
 pub fn list_endpoints() -> Vec<(String, String)> {
-    let description: Value = serde_json::from_str(OPENAPI_JSON).expect("the description is JSON");
+    let description: Value = serde_json::from_str(&OPENAPI_JSON).expect("the description is JSON");
     let paths = description["paths"].as_object().expect("it has paths");
     let of_path = |(path, methods): (&String, &Value)| {
         let methods = methods.as_object().into_iter().flatten();
@@ -245,98 +283,71 @@ pub fn list_endpoints() -> Vec<(String, String)> {
     paths.iter().flat_map(of_path).collect()
 }
 
-async fn openapi(_: SharedState, _: HttpRequest) -> HandlerResult {
-    Ok(response(StatusCode::OK, "application/json", OPENAPI_JSON))
+async fn openapi() -> impl IntoResponse {
+    ([(header::CONTENT_TYPE, "application/json")], OPENAPI_JSON.as_str())
 }
 
 /// A page with all endpoints, for browsers.
-async fn index(_: SharedState, _: HttpRequest) -> HandlerResult {
+async fn index() -> String {
     let line = |(request, summary): (String, String)| format!("{request:<16} {summary}\n");
     let lines: String = list_endpoints().into_iter().map(line).collect();
-    Ok(text(format!("kafkarium over HTTP; /openapi.json describes it.\n\n{lines}")))
+    format!("kafkarium over HTTP; /openapi.json describes it.\n\n{lines}")
 }
 
-/// The response to a request that no handler responds to.
-fn route_error_response(reason: RouteError) -> Response {
-    match reason {
-        RouteError::MethodNotAllowed(methods) => with_allow_header(
-            error_response((StatusCode::METHOD_NOT_ALLOWED, format!("this page has only {methods}"))),
-            &methods,
-        ),
-        RouteError::NotFound | RouteError::InvalidUtf8 => {
-            error_response((StatusCode::NOT_FOUND, "there is no such page: /openapi.json lists all".to_owned()))
-        }
-    }
+async fn not_found() -> HttpError {
+    HttpError(StatusCode::NOT_FOUND, "there is no such page: /openapi.json lists all".to_owned())
 }
 
-type Routes = Vec<Route<ApiState>>;
-
-fn route<F: Future<Output = HandlerResult> + Send + 'static>(
-    method: Method,
-    path: &'static str,
-    handler: fn(SharedState, HttpRequest) -> F,
-) -> Route<ApiState> {
-    Route::new(method, path, move |service, request| {
-        let result = handler(service, request);
-        async { result.await.unwrap_or_else(error_response) }
-    })
+async fn method_not_allowed(allowed: &str) -> HttpError {
+    HttpError(StatusCode::METHOD_NOT_ALLOWED, format!("this page has only {allowed}"))
 }
+
+/// Refuses requests without access, and keeps browsers from storing the other responses or guessing their type.
+async fn check_access(State(guard): State<AccessGuard>, request: Request, next: Next) -> HandlerResult {
+    guard.check(request.headers())?;
+    let headers = [(header::CACHE_CONTROL, "no-store"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
+    Ok((headers, next.run(request).await).into_response())
+}
+
+/// Paths and their handlers, as a list that a test compares with the OpenAPI document.
+type Routes = Vec<(&'static str, MethodRouter<Arc<ApiState>>)>;
 
 /// Endpoints that need the token, if there is one.
 fn guarded_routes() -> Routes {
     vec![
-        route(Method::GET, "/", index),
-        route(Method::POST, "/command", command),
-        route(Method::GET, "/status", status),
-        route(Method::GET, "/pipelines", pipelines),
-        route(Method::GET, "/brokers", brokers),
-        route(Method::GET, "/topics", topics),
-        route(Method::GET, "/partitions", partitions),
-        route(Method::GET, "/groups", groups),
-        route(Method::GET, "/ledger", ledger),
-        route(Method::GET, "/events", events),
-        route(Method::GET, "/recording", recording),
-        route(Method::GET, "/metrics", metrics),
-        route(Method::GET, "/openapi.json", openapi),
+        ("/", get(index)),
+        ("/command", post(command).fallback(|| method_not_allowed("POST"))),
+        ("/status", get(status)),
+        ("/pipelines", get(pipelines)),
+        ("/brokers", get(brokers)),
+        ("/topics", get(topics)),
+        ("/partitions", get(partitions)),
+        ("/groups", get(groups)),
+        ("/ledger", get(ledger)),
+        ("/events", get(events)),
+        ("/recording", get(recording)),
+        ("/metrics", get(metrics)),
+        ("/openapi.json", get(openapi)),
     ]
 }
 
 /// The health checks, which need no token.
 fn public_routes() -> Routes {
-    vec![route(Method::GET, "/healthz", healthz), route(Method::GET, "/readyz", readyz)]
+    vec![("/healthz", get(healthz)), ("/readyz", get(readyz))]
 }
 
 /// All endpoints of a cluster.
-pub(super) struct ClusterService {
-    service: Arc<ApiState>,
-    guarded_routes: Routes,
-    public_routes: Routes,
-}
-
-impl ClusterService {
-    pub(super) fn new(service: ApiState) -> ClusterService {
-        ClusterService { service: Arc::new(service), guarded_routes: guarded_routes(), public_routes: public_routes() }
-    }
-}
-
-impl HttpService for ClusterService {
-    fn handle(self: Arc<Self>, request: hyper::Request<Incoming>) -> ResponseFuture {
-        Box::pin(async move {
-            let service = Arc::clone(&self.service);
-            if self.public_routes.iter().any(|route| route.path == request.uri().path()) {
-                return dispatch(&self.public_routes, service, request).await.unwrap_or_else(route_error_response);
-            }
-            if let Err(error) = service.guard.check(request.headers()) {
-                return error_response(error);
-            }
-            let mut response =
-                dispatch(&self.guarded_routes, service, request).await.unwrap_or_else(route_error_response);
-            let headers = response.headers_mut();
-            headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-            headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-            response
-        })
-    }
+pub(super) fn router(state: ApiState, guard: AccessGuard) -> Router {
+    let state = Arc::new(state);
+    let to_router = |routes: Routes| -> Router {
+        let router = routes.into_iter().fold(Router::new(), |router, (path, handlers)| router.route(path, handlers));
+        router.method_not_allowed_fallback(|| method_not_allowed("GET,HEAD")).with_state(Arc::clone(&state))
+    };
+    // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
+    Router::new()
+        .fallback_service(to_router(guarded_routes()).fallback(not_found))
+        .layer(middleware::from_fn_with_state(guard, check_access))
+        .merge(to_router(public_routes()))
 }
 
 #[cfg(test)]
@@ -350,10 +361,10 @@ mod tests {
             .into_iter()
             .map(|(request, _)| request.split(' ').nth(1).expect("a path").to_owned())
             .collect();
-        let routes = guarded_routes().into_iter().chain(public_routes()).map(|route| route.path.to_owned());
+        let routes = guarded_routes().into_iter().chain(public_routes()).map(|(path, _)| path.to_owned());
         let served: BTreeSet<String> = routes.filter(|path| !["/", "/openapi.json"].contains(&path.as_str())).collect();
         assert_eq!(described, served);
-        let version = serde_json::from_str::<Value>(OPENAPI_JSON).expect("JSON")["info"]["version"].clone();
+        let version = serde_json::from_str::<Value>(&OPENAPI_JSON).expect("JSON")["info"]["version"].clone();
         assert_eq!(version, env!("CARGO_PKG_VERSION"));
     }
 }

@@ -2,21 +2,27 @@
 //! of Confluent's registry.
 //!
 //! Invariants: access control is that of the HTTP API (`guard`). An invalid request gets an error code and a sentence.
-//! A request that waits for brokers does not delay others.
+//! A request that waits for brokers does not delay others. A path is divided before its parts are decoded, so the name
+//! of a subject can contain a slash.
 //!
 //! Not here: the registry itself (`kafkarium_schemas`).
 
-use super::exchange::{
-    self, HttpRequest, HttpService, Response, ResponseFuture, Route, RouteError, dispatch, response, with_allow_header,
-};
 use super::guard::AccessGuard;
-use hyper::body::Incoming;
-use hyper::{Method, StatusCode};
+use super::request::{HttpError, QueryParams, read_body};
+use axum::body::Bytes;
+use axum::extract::{FromRequest, Path, Query, Request, State};
+use axum::http::{StatusCode, header};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{RequestExt, Router};
+use futures_util::future::BoxFuture;
 use kafkarium_schemas::registry::{
     DeletedFilter, LENIENT, RegisterRequest, RegistryError, RegistryMode, RegistryState as Known, SchemaRegistry,
     SchemaVersion, SubjectConfig, policy_name,
 };
-use kafkarium_schemas::{CompatibilityLevel, Json, SchemaKind, SchemaSource};
+use kafkarium_schemas::{CompatibilityLevel, Json, SchemaKind};
+use serde::Deserialize;
 use std::sync::Arc;
 
 /// The registry's type of JSON.
@@ -30,50 +36,77 @@ fn registry_error(code: u32, message: impl Into<String>) -> RegistryError {
     RegistryError { code, message: message.into() }
 }
 
-/// A response, or an error.
-fn to_response(result: HandlerResult) -> Response {
+/// A response with the registry's media type, or an error.
+fn to_response(result: HandlerResult<String>) -> Response {
     let (status, body) = match result {
         Ok(body) => (StatusCode::OK, body),
         Err(RegistryError { code, message }) => {
             let status = u16::try_from(if code < 1_000 { code } else { code / 100 }).unwrap_or(500);
             let code = i32::try_from(code).unwrap_or(i32::MAX);
             let body = Json::object([("error_code", code.into()), ("message", message.into())]);
-            (StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body)
+            (StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body.to_string())
         }
     };
-    response(status, MEDIA_TYPE, body.to_string())
+    (status, [(header::CONTENT_TYPE, MEDIA_TYPE)], body).into_response()
+}
+
+fn error_response(code: u32, message: impl Into<String>) -> Response {
+    to_response(Err(registry_error(code, message)))
+}
+
+/// The parts of the path that the route leaves open. Those that it does not have are empty.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PathParams {
+    subject: String,
+    version: String,
+    id: String,
 }
 
 /// The path parameters, the query and the body of a request.
 struct RegistryRequest {
-    /// The parts of the path that the route leaves open: the subject or the schema's number, and the version.
-    path_params: Vec<String>,
-    /// The parameters after the `?`.
-    query: Vec<(String, String)>,
+    path_params: PathParams,
+    query: QueryParams,
     /// Empty for `GET` and `DELETE`.
-    json_body: Result<Vec<u8>, exchange::HttpError>,
+    json_body: Result<Bytes, HttpError>,
+}
+
+impl<S: Sync> FromRequest<S> for RegistryRequest {
+    type Rejection = Response;
+
+    async fn from_request(mut request: Request, _: &S) -> Result<RegistryRequest, Response> {
+        let Path(path_params) = request
+            .extract_parts::<Path<PathParams>>()
+            .await
+            .map_err(|_| error_response(400, "the path is no UTF-8 text"))?;
+        let Query(query) =
+            Query::try_from_uri(request.uri()).map_err(|error| error_response(400, error.body_text()))?;
+        Ok(RegistryRequest { path_params, query, json_body: read_body(request, LENGTH_MAX).await })
+    }
 }
 
 impl RegistryRequest {
     /// The subject; empty for the settings of all.
     fn subject(&self) -> &str {
-        self.path_params.first().map_or("", String::as_str)
+        &self.path_params.subject
     }
 
     fn version(&self) -> HandlerResult<Option<i32>> {
-        parse_version(&self.path_params[1])
+        parse_version(&self.path_params.version)
     }
 
     /// The schema's number.
     fn id(&self) -> HandlerResult<i32> {
-        let text = &self.path_params[0];
+        let text = &self.path_params.id;
         text.parse().map_err(|_| registry_error(404, format!("{text} is no schema's number")))
     }
 
     /// The object in the body.
     fn json_body(&self) -> HandlerResult {
-        let body =
-            self.json_body.as_ref().map_err(|(status, reason)| registry_error(status.as_u16().into(), reason))?;
+        let body = self
+            .json_body
+            .as_ref()
+            .map_err(|HttpError(status, reason)| registry_error(status.as_u16().into(), reason))?;
         let text = std::str::from_utf8(body).map_err(|_| registry_error(400, "the request is no UTF-8 text"))?;
         let json = Json::parse(text.trim_start_matches('\u{feff}'))
             .map_err(|parse_error| registry_error(400, format!("the request is no JSON: {parse_error}")))?;
@@ -81,7 +114,7 @@ impl RegistryRequest {
     }
 
     fn param(&self, name: &str) -> Option<&str> {
-        self.query.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
+        self.query.values(name).next()
     }
 
     fn flag(&self, name: &str) -> bool {
@@ -184,19 +217,15 @@ fn version(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResul
     })
 }
 
-fn version_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<Arc<SchemaSource>> {
+fn version_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<String> {
     let version = request.version()?;
     registry
-        .query(|state| Ok(Arc::clone(&state.version(request.subject(), version, request.flag("deleted"))?.1.source)))
+        .query(|state| Ok(state.version(request.subject(), version, request.flag("deleted"))?.1.source.schema.clone()))
 }
 
 /// The latest version whose metadata has all requested properties: `?key=owner&value=billing`.
 fn version_by_metadata(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let all = |name: &str| {
-        request.query.iter().filter(|(other, _)| other == name).map(|(_, source)| source.as_str()).collect()
-    };
-    let (keys, values): (Vec<&str>, Vec<&str>) = (all("key"), all("value"));
-    let pairs: Vec<(&str, &str)> = keys.into_iter().zip(values).collect();
+    let pairs: Vec<(&str, &str)> = request.query.values("key").zip(request.query.values("value")).collect();
     registry.query(|state| {
         let (version, it) = state.version_with_metadata(request.subject(), &pairs, request.flag("deleted"))?;
         let source = state.format_schema(&it.source, request.param("format"))?;
@@ -246,9 +275,9 @@ fn schema(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult
     })
 }
 
-fn schema_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<Arc<SchemaSource>> {
+fn schema_text(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult<String> {
     let id = request.id()?;
-    registry.query(|state| state.schema(id).cloned())
+    registry.query(|state| Ok(state.schema(id)?.schema.clone()))
 }
 
 fn schema_subjects(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
@@ -274,7 +303,7 @@ fn schema_versions(registry: &SchemaRegistry, request: &RegistryRequest) -> Hand
 
 /// Whether a schema is compatible with a subject, or with one of its versions.
 fn check_compatibility(registry: &SchemaRegistry, request: &RegistryRequest) -> HandlerResult {
-    let version = request.path_params.get(1).map(|version| parse_version(version)).transpose()?;
+    let version = (!request.path_params.version.is_empty()).then(|| request.version()).transpose()?;
     let subject = request.subject();
     let mut registration =
         RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?.inherit_from(None)?;
@@ -413,110 +442,62 @@ fn contexts(_: &SchemaRegistry, _: &RegistryRequest) -> HandlerResult {
     Ok(Json::list(["."]))
 }
 
-/// Runs the work for a request, which may wait for brokers.
-async fn run<T: Send + 'static>(
-    registry: Arc<SchemaRegistry>,
-    mut http_request: HttpRequest,
+/// Makes a handler that runs `work` on a thread of its own, because it may wait for brokers.
+fn blocking<T: ToString + 'static>(
     work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult<T>,
-) -> HandlerResult<T> {
-    let (path_params, query) = (std::mem::take(&mut http_request.path_params), std::mem::take(&mut http_request.query));
-    let request = RegistryRequest { path_params, query, json_body: http_request.read_body(LENGTH_MAX).await };
-    let done = tokio::task::spawn_blocking(move || work(&registry, &request)).await;
-    done.unwrap_or_else(|_| Err(registry_error(500, "the registry has failed over this")))
+) -> impl Fn(State<Arc<SchemaRegistry>>, RegistryRequest) -> BoxFuture<'static, Response> + Clone {
+    move |State(registry), request| {
+        let task = tokio::task::spawn_blocking(move || work(&registry, &request).map(|body| body.to_string()));
+        Box::pin(async {
+            task.await.map_or_else(|_| error_response(500, "the registry has failed over this"), to_response)
+        })
+    }
 }
 
-fn route(
-    method: Method,
-    path: &'static str,
-    work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult,
-) -> Route<SchemaRegistry> {
-    Route::new(method, path, move |registry, http_request| async move {
-        to_response(run(registry, http_request, work).await)
-    })
+async fn not_found() -> Response {
+    error_response(404, "the schema registry has no such page")
 }
 
-/// The same for the plain text of a schema.
-fn text_route(
-    path: &'static str,
-    work: fn(&SchemaRegistry, &RegistryRequest) -> HandlerResult<Arc<SchemaSource>>,
-) -> Route<SchemaRegistry> {
-    Route::new(Method::GET, path, move |registry, http_request| async move {
-        match run(registry, http_request, work).await {
-            Ok(text) => response(StatusCode::OK, MEDIA_TYPE, text.schema.clone()),
-            Err(error) => to_response(Err(error)),
-        }
-    })
-}
-
-fn routes() -> Vec<Route<SchemaRegistry>> {
-    let (get, post, put, delete) = (Method::GET, Method::POST, Method::PUT, Method::DELETE);
-    vec![
-        route(get.clone(), "/", index),
-        route(get.clone(), "/subjects", subjects),
-        route(post.clone(), "/subjects/{}", lookup_schema),
-        route(delete.clone(), "/subjects/{}", delete_subject),
-        route(get.clone(), "/subjects/{}/metadata", version_by_metadata),
-        route(get.clone(), "/subjects/{}/versions", versions),
-        route(post.clone(), "/subjects/{}/versions", register),
-        route(get.clone(), "/subjects/{}/versions/{}", version),
-        route(delete.clone(), "/subjects/{}/versions/{}", delete_version),
-        text_route("/subjects/{}/versions/{}/schema", version_text),
-        route(get.clone(), "/subjects/{}/versions/{}/referencedby", referrers),
-        route(get.clone(), "/schemas", schemas),
-        route(get.clone(), "/schemas/types", types),
-        route(get.clone(), "/schemas/ids/{}", schema),
-        text_route("/schemas/ids/{}/schema", schema_text),
-        route(get.clone(), "/schemas/ids/{}/subjects", schema_subjects),
-        route(get.clone(), "/schemas/ids/{}/versions", schema_versions),
-        route(post.clone(), "/compatibility/subjects/{}/versions", check_compatibility),
-        route(post, "/compatibility/subjects/{}/versions/{}", check_compatibility),
-        route(get.clone(), "/config", config),
-        route(put.clone(), "/config", set_config),
-        route(delete.clone(), "/config", delete_config),
-        route(get.clone(), "/config/{}", config),
-        route(put.clone(), "/config/{}", set_config),
-        route(delete.clone(), "/config/{}", delete_config),
-        route(get.clone(), "/mode", mode),
-        route(put.clone(), "/mode", set_mode),
-        route(delete.clone(), "/mode", delete_mode),
-        route(get.clone(), "/mode/{}", mode),
-        route(put, "/mode/{}", set_mode),
-        route(delete, "/mode/{}", delete_mode),
-        route(get.clone(), "/contexts", contexts),
-        route(get.clone(), "/v1/metadata/id", server_id),
-        route(get, "/v1/metadata/version", server_version),
-    ]
+/// Refuses requests without access, and paths with an empty part, which the router would take for a parameter.
+async fn check_request(State(guard): State<AccessGuard>, request: Request, next: Next) -> Response {
+    match guard.check(request.headers()) {
+        Err(HttpError(status, reason)) => error_response(status.as_u16().into(), reason),
+        Ok(()) if request.uri().path().contains("//") => not_found().await,
+        Ok(()) => next.run(request).await,
+    }
 }
 
 /// All endpoints of a schema registry.
-pub(super) struct RegistryService {
-    registry: Arc<SchemaRegistry>,
-    guard: AccessGuard,
-    routes: Vec<Route<SchemaRegistry>>,
-}
-
-impl RegistryService {
-    pub(super) fn new(registry: Arc<SchemaRegistry>, guard: AccessGuard) -> RegistryService {
-        RegistryService { registry, guard, routes: routes() }
-    }
-}
-
-impl HttpService for RegistryService {
-    fn handle(self: Arc<Self>, request: hyper::Request<Incoming>) -> ResponseFuture {
-        Box::pin(async move {
-            if let Err((status, reason)) = self.guard.check(request.headers()) {
-                return to_response(Err(registry_error(status.as_u16().into(), reason)));
-            }
-            match dispatch(&self.routes, Arc::clone(&self.registry), request).await {
-                Ok(response) => response,
-                Err(RouteError::NotFound) => {
-                    to_response(Err(registry_error(404, "the schema registry has no such page")))
-                }
-                Err(RouteError::InvalidUtf8) => to_response(Err(registry_error(400, "the path is no UTF-8 text"))),
-                Err(RouteError::MethodNotAllowed(methods)) => {
-                    with_allow_header(to_response(Err(registry_error(405, "this page is asked otherwise"))), &methods)
-                }
-            }
-        })
-    }
+pub(super) fn router(registry: Arc<SchemaRegistry>, guard: AccessGuard) -> Router {
+    let config = get(blocking(config)).put(blocking(set_config)).delete(blocking(delete_config));
+    let mode = get(blocking(mode)).put(blocking(set_mode)).delete(blocking(delete_mode));
+    let routes = Router::new()
+        .route("/", get(blocking(index)))
+        .route("/subjects", get(blocking(subjects)))
+        .route("/subjects/{subject}", post(blocking(lookup_schema)).delete(blocking(delete_subject)))
+        .route("/subjects/{subject}/metadata", get(blocking(version_by_metadata)))
+        .route("/subjects/{subject}/versions", get(blocking(versions)).post(blocking(register)))
+        .route("/subjects/{subject}/versions/{version}", get(blocking(version)).delete(blocking(delete_version)))
+        .route("/subjects/{subject}/versions/{version}/schema", get(blocking(version_text)))
+        .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking(referrers)))
+        .route("/schemas", get(blocking(schemas)))
+        .route("/schemas/types", get(blocking(types)))
+        .route("/schemas/ids/{id}", get(blocking(schema)))
+        .route("/schemas/ids/{id}/schema", get(blocking(schema_text)))
+        .route("/schemas/ids/{id}/subjects", get(blocking(schema_subjects)))
+        .route("/schemas/ids/{id}/versions", get(blocking(schema_versions)))
+        .route("/compatibility/subjects/{subject}/versions", post(blocking(check_compatibility)))
+        .route("/compatibility/subjects/{subject}/versions/{version}", post(blocking(check_compatibility)))
+        .route("/config", config.clone())
+        .route("/config/{subject}", config)
+        .route("/mode", mode.clone())
+        .route("/mode/{subject}", mode)
+        .route("/contexts", get(blocking(contexts)))
+        .route("/v1/metadata/id", get(blocking(server_id)))
+        .route("/v1/metadata/version", get(blocking(server_version)))
+        .method_not_allowed_fallback(|| async { error_response(405, "this page is asked otherwise") })
+        .fallback(not_found)
+        .with_state(registry);
+    // The outer router runs the check before the routing, so that a refusal is the same for every path and method.
+    Router::new().fallback_service(routes).layer(middleware::from_fn_with_state(guard, check_request))
 }

@@ -1,24 +1,24 @@
 //! The HTTP server: a thread that accepts and serves connections until the [`HttpServer`] is dropped.
 //!
 //! Invariants: connections above the limit get no response. The head of a request has to arrive within [`HEAD_TIMEOUT`],
-//! so that silent clients do not use up connections. The end of a connection does not affect others.
+//! so that silent clients do not use up connections. The end of a connection does not affect others. `axum::serve` has
+//! neither these limits nor TLS, so this module gives the connections to `hyper` itself.
 //!
 //! Not here: the responses (`routes`).
 
 use super::command::CONCURRENT_COMMANDS_MAX;
 use super::events::EventHub;
-use super::exchange::HttpService;
 use super::guard::AccessGuard;
-use super::routes::{ApiState, ClusterService, ReportRequest};
+use super::routes::{self, ApiState, ReportRequest};
 use super::schema_registry;
+use axum::Router;
 use hyper::server::conn::http1;
-use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
 use kafkarium_client::secret::Secret;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_schemas::registry::SchemaRegistry;
 use rustls::ServerConfig;
-use std::convert::Infallible;
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -68,11 +68,11 @@ impl HttpServer {
         runtime.spawn(Arc::clone(&events).poll_cluster(Arc::clone(&api)));
         runtime.spawn(serve_reports(Arc::clone(&api), requests));
         let connections_max = api.max_connections();
-        let guard = AccessGuard::new(token);
         let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
         let cluster = Arc::clone(&api);
-        let service = ApiState { api, guard, events, commands, report_requests, watermarks: Default::default() };
-        let server = HttpServer::run(runtime, listener, tls, Arc::new(ClusterService::new(service)), connections_max)?;
+        let state = ApiState { api, events, commands, report_requests, watermarks: Default::default() };
+        let router = routes::router(state, AccessGuard::new(token));
+        let server = HttpServer::run(runtime, listener, tls, router, connections_max)?;
         cluster.set_http_url(&server.url());
         Ok(server)
     }
@@ -87,15 +87,15 @@ impl HttpServer {
         token: Option<&Secret>,
         registry: Arc<SchemaRegistry>,
     ) -> io::Result<HttpServer> {
-        let service = Arc::new(schema_registry::RegistryService::new(registry, AccessGuard::new(token)));
-        HttpServer::run(runtime(REGISTRY_THREADS_MAX)?, listener, tls, service, REGISTRY_CONNECTIONS_MAX)
+        let router = schema_registry::router(registry, AccessGuard::new(token));
+        HttpServer::run(runtime(REGISTRY_THREADS_MAX)?, listener, tls, router, REGISTRY_CONNECTIONS_MAX)
     }
 
     fn run(
         runtime: Runtime,
         listener: TcpListener,
         tls: Option<Arc<ServerConfig>>,
-        service: Arc<dyn HttpService>,
+        router: Router,
         connections_max: usize,
     ) -> io::Result<HttpServer> {
         listener.set_nonblocking(true)?;
@@ -103,7 +103,7 @@ impl HttpServer {
         let (shutdown, shutdown_receiver) = oneshot::channel::<()>();
         let scheme = if tls.is_some() { "https" } else { "http" };
         let acceptor =
-            Acceptor { service, tls: tls.map(TlsAcceptor::from), permits: Arc::new(Semaphore::new(connections_max)) };
+            Acceptor { router, tls: tls.map(TlsAcceptor::from), permits: Arc::new(Semaphore::new(connections_max)) };
         let thread = std::thread::Builder::new()
             .name("http".to_owned())
             .spawn(move || serve(runtime, listener, &acceptor, shutdown_receiver))?;
@@ -143,7 +143,7 @@ fn runtime(waiting: usize) -> io::Result<Runtime> {
 
 /// The state that new connections need.
 struct Acceptor {
-    service: Arc<dyn HttpService>,
+    router: Router,
     /// `None`: without encryption.
     tls: Option<TlsAcceptor>,
     permits: Arc<Semaphore>,
@@ -169,15 +169,15 @@ async fn accept(listener: &tokio::net::TcpListener, acceptor: &Acceptor) {
             continue;
         };
         let Ok(permit) = Arc::clone(&acceptor.permits).try_acquire_owned() else { continue };
-        let (service, tls) = (Arc::clone(&acceptor.service), acceptor.tls.clone());
+        let (router, tls) = (acceptor.router.clone(), acceptor.tls.clone());
         tokio::spawn(async move {
             let _permit = permit;
             let _ = stream.set_nodelay(true);
             match tls {
-                None => serve_connection(stream, service).await,
+                None => serve_connection(stream, router).await,
                 Some(tls) => {
                     if let Ok(Ok(stream)) = tokio::time::timeout(HEAD_TIMEOUT, tls.accept(stream)).await {
-                        serve_connection(stream, service).await;
+                        serve_connection(stream, router).await;
                     }
                 }
             }
@@ -186,15 +186,11 @@ async fn accept(listener: &tokio::net::TcpListener, acceptor: &Acceptor) {
 }
 
 /// Answers a connection's requests until one side ends it.
-async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin + 'static, service: Arc<dyn HttpService>) {
+async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin + 'static, router: Router) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT).max_buf_size(HEAD_MAX);
     // The peer sees the end of its connection anyway.
-    let respond = service_fn(|request| {
-        let response = Arc::clone(&service).handle(request);
-        async { Ok::<_, Infallible>(response.await) }
-    });
-    let _ = http.serve_connection(TokioIo::new(stream), respond).await;
+    let _ = http.serve_connection(TokioIo::new(stream), TowerToHyperService::new(router)).await;
 }
 
 /// Builds a report for waiting requests. Those of the same scope that came before it share it.

@@ -1,7 +1,8 @@
 //! The state of the whole cluster at one moment for programs, and the trait [`ClusterApi`] through which they read it.
 //!
 //! Invariants: unknown values are `None` or missing, never zero. Reading the state does not slow down a console. The
-//! fields are an interface: they keep their names and meanings, and new ones can be added.
+//! fields are an interface: they keep their names and meanings, and new ones can be added. Their comments are the
+//! descriptions in the OpenAPI document, and `#[schema(as)]` keeps the names that generated clients use.
 //!
 //! Not here: the state for people, which has only the visible part (`view`), and the transport (`http`).
 //!
@@ -14,6 +15,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use utoipa::ToSchema;
 
 /// A cluster as other programs access it: they run commands ([`CommandExecutor`]), read its state and receive events.
 pub trait ClusterApi: CommandExecutor {
@@ -124,7 +126,9 @@ pub struct ClusterReport {
     pub ledger: Option<LedgerView>,
 }
 
-#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+/// The state and the load of a broker.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
+#[schema(as = BrokerCensus)]
 pub struct BrokerReport {
     pub id: i32,
     /// Its address for clients, `HOST:PORT`.
@@ -142,7 +146,8 @@ pub struct BrokerReport {
 }
 
 /// What a broker has done for clients since its start.
-#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
+#[schema(as = Counts)]
 pub struct BrokerCounters {
     /// Bytes of records from producers.
     pub bytes_in: u64,
@@ -157,7 +162,8 @@ pub struct BrokerCounters {
 }
 
 /// The latency of responses since the arrival of the request. For a Fetch it includes the wait for records.
-#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
+#[schema(as = Took)]
 pub struct Latency {
     /// Responses since the broker's start.
     pub count: u64,
@@ -166,7 +172,8 @@ pub struct Latency {
 }
 
 /// A topic, with sums over its partitions.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[schema(as = TopicCensus)]
 pub struct TopicReport {
     pub name: Arc<str>,
     /// Whether it is internal.
@@ -184,7 +191,9 @@ pub struct TopicReport {
     pub bytes: Option<u64>,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize)]
+/// The leader, the replicas and the offsets of a partition.
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[schema(as = PartitionCensus)]
 pub struct PartitionReport {
     pub topic: Arc<str>,
     pub partition: i32,
@@ -207,7 +216,9 @@ pub struct PartitionReport {
     pub replicas: Vec<ReplicaReport>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+/// The log of a partition on one broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = ReplicaCensus)]
 pub struct ReplicaReport {
     pub broker: i32,
     /// The log end offset.
@@ -219,7 +230,8 @@ pub struct ReplicaReport {
 }
 
 /// A consumer group.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[schema(as = GroupCensus)]
 pub struct GroupReport {
     pub name: Arc<str>,
     /// Kafka's name of its state: `Stable`, `Empty`, `PreparingRebalance`; `NoCoordinator` while it has no coordinator.
@@ -235,7 +247,8 @@ pub struct GroupReport {
 }
 
 /// A member of a group.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = MemberCensus)]
 pub struct MemberReport {
     pub id: Arc<str>,
     /// Its client id.
@@ -247,7 +260,8 @@ pub struct MemberReport {
 }
 
 /// A group's committed offset in a partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = OffsetCensus)]
 pub struct OffsetReport {
     pub topic: Arc<str>,
     pub partition: i32,
@@ -260,7 +274,7 @@ pub struct OffsetReport {
 }
 
 /// How many records of a topic were acknowledged to its producers, and how many of them are lost.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
 pub struct TopicLedger {
     pub topic: String,
     /// Records that were acknowledged.
@@ -274,7 +288,8 @@ pub struct TopicLedger {
 }
 
 /// Lost records.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = LostStretch)]
 pub struct LostRange {
     pub partition: i32,
     pub first_offset: i64,

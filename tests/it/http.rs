@@ -140,7 +140,7 @@ fn only_the_described_paths_are_served() {
     let server = ServerProcess::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
     let url = server.http();
     let body = get_json(&url, "/openapi.json");
-    assert_eq!(body, serde_json::from_str::<Value>(OPENAPI_JSON).expect("JSON"));
+    assert_eq!(body, serde_json::from_str::<Value>(&OPENAPI_JSON).expect("JSON"));
     let paths = body["paths"].as_object().expect("paths");
     assert!(paths.len() >= 11, "{:?}", paths.keys());
     for (path, methods) in paths {
@@ -159,6 +159,40 @@ fn only_the_described_paths_are_served() {
         "a mistake is said, not ignored: {reason}"
     );
     assert!(http_request(&url, "GET /", &[], "").1.contains("GET /metrics"));
+}
+
+/// Checks that the response to each request has a status, and a part in its head or body.
+pub fn assert_responses(url: &str, headers: Headers, cases: &[(&str, u16, &str)]) {
+    for (line, status, part) in cases {
+        let mut response = String::new();
+        send(url, line, headers, "").read_to_string(&mut response).expect("text");
+        assert!(response.starts_with(&format!("HTTP/1.1 {status} ")) && response.contains(part), "{line}: {response}");
+        assert!(!line.starts_with("HEAD") || response.ends_with("\r\n\r\n"), "{line} has a body: {response}");
+        assert_eq!(response.contains("\r\nallow: "), *status == 405, "{line}: {response}");
+    }
+}
+
+#[test]
+fn a_request_goes_to_the_route_of_its_path_and_method() {
+    let server = ServerProcess::start(&["--ephemeral", "--http", "127.0.0.1:0"]);
+    let cases = [
+        ("HEAD /healthz", 200, "content-length: 3\r\n"),
+        ("HEAD /events", 200, "content-type: text/event-stream\r\n"),
+        ("HEAD /events", 200, "cache-control: no-store\r\n"),
+        ("GET /status/", 404, "x-content-type-options: nosniff\r\n"),
+        ("GET /Status", 404, r#"{"error":"there is no such page: /openapi.json lists all"}"#),
+        ("HEAD /command", 405, "allow: POST\r\n"),
+        ("GET /command", 405, r#"{"error":"this page has only POST"}"#),
+        ("POST /status", 405, "allow: GET,HEAD\r\n"),
+        ("POST /readyz", 405, r#"{"error":"this page has only GET,HEAD"}"#),
+        ("GET /groups?group=a&group=b", 400, "the parameter `group` is there twice"),
+        ("GET /events?from=1", 400, "there is no parameter `from`: this page has `from_ms`, `after`"),
+        ("GET /events?from_ms=x", 400, "from_ms=x is no number"),
+    ];
+    assert_responses(&server.http(), &[], &cases);
+    let cases =
+        [("GET /nothing", 403, "other sites"), ("PUT /status", 403, "other sites"), ("GET /healthz", 200, "ok")];
+    assert_responses(&server.http(), &[("origin", "https://example.org")], &cases);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
 fn openapi_spec() -> Value {
-    serde_json::from_str(OPENAPI_JSON).expect("JSON")
+    serde_json::from_str(&OPENAPI_JSON).expect("JSON")
 }
 
 fn object(value: &Value) -> &Map<String, Value> {

@@ -1,5 +1,6 @@
 //! The schema registry of the built program, over HTTP. `tests/clients/run schemas` has other people's serializers use it.
 
+use crate::http::assert_responses;
 use crate::support::{ServerProcess, kafkarium_command};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -92,6 +93,24 @@ fn the_rest_api_responds_like_the_confluent_registry() {
     ] {
         assert_eq!((response.0, response.1["error_code"].as_u64()), (expected.0, Some(expected.1)), "{}", response.1);
     }
+}
+
+#[test]
+fn a_request_goes_to_the_route_of_its_path_and_method() {
+    let server = ServerProcess::start(&["--ephemeral", REGISTRY_FLAG]);
+    let cases = [
+        ("HEAD /schemas/types", 200, "content-type: application/vnd.schemaregistry.v1+json\r\n"),
+        ("GET /schemas/ids/a%2Fb%20%C3%9F/schema", 404, "a/b ß is no schema's number"),
+        ("DELETE /subjects/a%2Fb/versions/x", 422, "x is no version"),
+        ("GET /subjects/%FF/versions/1", 400, "the path is no UTF-8 text"),
+        ("PUT /subjects/a/versions/1", 405, "allow: GET,HEAD,DELETE\r\n"),
+        ("POST /config/a", 405, "allow: GET,HEAD,PUT,DELETE\r\n"),
+        ("GET /subjects/a", 405, "this page is asked otherwise"),
+    ];
+    assert_responses(&server.http(), &[], &cases);
+    let unknown = ["GET /subjects/", "GET /Subjects", "GET /subjects//versions/1", "GET //subjects", "GET /config/"];
+    assert_responses(&server.http(), &[], &unknown.map(|line| (line, 404, "the schema registry has no such page")));
+    assert_responses(&server.http(), &[("origin", "https://example.org")], &[("PUT /subjects", 403, "other sites")]);
 }
 
 /// What a verb prints.

@@ -7,10 +7,12 @@
 //! Not here: other relations between clients (`graph`).
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The framework of an application.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
+#[schema(as = Kind)]
 pub enum ApplicationKind {
     /// None: plain clients.
     #[default]

@@ -62,6 +62,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
+use utoipa::ToSchema;
 
 /// The data that the console requests. A host returns exactly this and no more.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -662,7 +663,8 @@ pub struct LostRecords {
 }
 
 /// The ledger's counts of the records of the host's own clients.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Ledger)]
 pub struct LedgerView {
     /// Acknowledged to the producer.
     pub acked: u64,

@@ -14,9 +14,10 @@ use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::Serialize;
 use std::fmt;
 use std::sync::Arc;
+use utoipa::ToSchema;
 
 /// What clients read and write, over the last minute.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
 pub struct Pipelines {
     /// The applications that write or read, by name.
     pub applications: Vec<Application>,
@@ -27,7 +28,7 @@ pub struct Pipelines {
 }
 
 /// An application: clients that belong together.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
 pub struct Application {
     /// The name of its group, of its framework or of its client.
     pub name: Arc<str>,
@@ -56,11 +57,39 @@ pub struct Application {
     pub throttle_ms: u64,
     /// The metrics that its clients report, the worst of each.
     #[serde(skip_serializing_if = "ClientMetrics::is_empty")]
+    #[schema(value_type = ClientMetricsSchema)]
     pub measured: ClientMetrics,
 }
 
+// The schema of `ClientMetrics`. A derive in `protocol` would delay the build of every layer.
+/// What the clients of an application measure of themselves (KIP-714), the worst of them.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "only the schema is used")]
+#[schema(as = Measured)]
+struct ClientMetricsSchema {
+    /// The mean time that a producer waits for a response, in microseconds.
+    #[schema(required = false)]
+    request_latency_us: u64,
+    /// The mean time that a record waits in a producer before it is sent, in microseconds.
+    #[schema(required = false)]
+    queue_time_us: u64,
+    /// The records that a producer sent again since its last report.
+    #[schema(required = false)]
+    retries: u64,
+    /// The longest time between two polls of a consumer, in microseconds.
+    #[schema(required = false)]
+    between_polls_us: u64,
+    /// The part of its time that a consumer waits for records, in millionths.
+    #[schema(required = false)]
+    idle_ratio: u64,
+    /// The mean time that a consumer waits for the response to a commit, in microseconds.
+    #[schema(required = false)]
+    commit_latency_us: u64,
+}
+
 /// The traffic between an application and a topic.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
+#[schema(as = Edge)]
 pub struct PipelineEdge {
     pub topic: Arc<str>,
     /// Records a second; `None` if they are not counted.
@@ -79,7 +108,8 @@ pub struct PipelineEdge {
 }
 
 /// A topic between applications.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
+#[schema(as = PipedTopic)]
 pub struct PipelineTopic {
     pub name: Arc<str>,
     pub partitions: usize,
@@ -94,11 +124,12 @@ pub struct PipelineTopic {
 }
 
 /// An application that reads fewer records than are written.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Bottleneck {
     pub application: Arc<str>,
     /// The topic that it lags behind in.
     pub topic: Arc<str>,
+    /// The lag in records.
     pub waits: u64,
     /// Records a second that it reads.
     pub takes_per_s: u64,

@@ -14,6 +14,7 @@ use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use utoipa::ToSchema;
 
 /// How long a client is kept after its last report, in milliseconds.
 pub const CLIENT_EXPIRY_MS: u64 = 60_000;
@@ -26,7 +27,8 @@ const SAMPLE_MS: u64 = 1_000;
 const SAMPLES: usize = 60;
 
 /// A process on the brokers' machine.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[schema(as = Process)]
 pub struct LocalProcess {
     pub pid: u32,
     /// The program, or the script that an interpreter runs.
