@@ -8,7 +8,8 @@
 //!
 //! Units: offsets count records, `_ms` are milliseconds of the cluster's clock, `bytes` are bytes.
 
-use crate::view::{GroupState, LedgerView, PartitionName, PartitionRow, PartitionSeverity, TimelineEvent};
+use crate::partition_name::is_internal;
+use crate::view::{GroupState, LedgerView, PartitionRow, PartitionSeverity, TimelineEvent};
 use kafkarium_command::CommandExecutor;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -69,7 +70,7 @@ pub struct JsonEvent {
 
 /// An event of an attached or simulated cluster as an object: it happened after `after_ms` and at `at_ms` at the latest, both in
 /// milliseconds since 1970 UTC. `wall` converts cluster time to that.
-pub fn event_to_json(event: &TimelineEvent, wall: impl Fn(u64) -> i64) -> Value {
+pub(crate) fn event_to_json(event: &TimelineEvent, wall: impl Fn(u64) -> i64) -> Value {
     json!({
         "event": event.kind.name(),
         "after_ms": event.since_ms.map(&wall),
@@ -340,7 +341,7 @@ impl ClusterReport {
         };
         let topic = |partitions: &[PartitionReport]| TopicReport {
             name: Arc::clone(&partitions[0].topic),
-            internal: PartitionName::all_of_topic(&partitions[0].topic).is_internal(),
+            internal: is_internal(&partitions[0].topic),
             partitions: count(partitions, |_| true),
             replicas: partitions
                 .iter()

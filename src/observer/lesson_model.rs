@@ -5,7 +5,7 @@
 //!
 //! Not here: Markdown (`parse`).
 
-use crate::view::PartitionName;
+use crate::partition_name::PartitionName;
 use kafkarium_command::values::Setting;
 use kafkarium_command::{Command, Predicate};
 use std::ops::Range;

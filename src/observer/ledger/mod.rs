@@ -131,7 +131,7 @@ impl Ledger {
     }
 
     /// A consumer of a partition begins at an offset.
-    pub fn on_read_start(&mut self, partition: &TopicPartition, offset: i64) {
+    pub(crate) fn on_read_start(&mut self, partition: &TopicPartition, offset: i64) {
         let tracked = self.partitions.entry(partition.clone()).or_default();
         tracked.from = Some(tracked.from.map_or(offset, |from| from.min(offset)));
     }
@@ -170,7 +170,7 @@ impl Ledger {
     }
 
     /// A record was read. Records without a tag of ours are reported too: they show which offsets were reused.
-    pub fn on_read(&mut self, partition: &TopicPartition, offset: i64, tag: Option<RecordTag>) {
+    pub(crate) fn on_read(&mut self, partition: &TopicPartition, offset: i64, tag: Option<RecordTag>) {
         let tag = tag.filter(|tag| self.loads.contains_key(&tag.load));
         let tracked = self.partitions.entry(partition.clone()).or_default();
         tracked.from.get_or_insert(offset);
@@ -214,7 +214,7 @@ impl Ledger {
     }
 
     /// Retention removed everything below an offset before it was read: those records are neither read nor lost.
-    pub fn on_log_start_advanced(&mut self, partition: &TopicPartition, log_start: i64) {
+    pub(crate) fn on_log_start_advanced(&mut self, partition: &TopicPartition, log_start: i64) {
         if let Some(tracked) = self.partitions.get_mut(partition) {
             tracked.unread = tracked.unread.split_off(&log_start);
         }

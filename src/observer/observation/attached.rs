@@ -117,7 +117,7 @@ impl Observer {
         let detail =
             request.groups.as_ref().and_then(|request| self.groups.view(request, &self.group_context()).detail);
         let read = detail.iter().flat_map(|group| &group.partitions).filter_map(|one| find(&one.name));
-        let own = || self.partitions.iter().filter(|partition| !super::topics::is_internal(&partition.name.topic));
+        let own = || self.partitions.iter().filter(|partition| !partition.name.is_internal());
         let is_small = own().take(POLL_ALL_MAX + 1).count() <= POLL_ALL_MAX;
         let small = own().take(if is_small { POLL_ALL_MAX } else { 0 }).map(|partition| partition.id);
         let window = self.partitions.window(request.first_row, request.row_count);

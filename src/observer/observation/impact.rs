@@ -7,8 +7,8 @@
 
 use super::broker::ObservedBroker;
 use super::forecast::OutageImpact;
-use super::meter::RateMeter;
 use super::{HostNote, Observer};
+use crate::meter::RateMeter;
 use crate::view::{
     CommandImpact, FaultKind, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic,
     LinkView, Severity,

@@ -20,8 +20,7 @@ mod forecast;
 mod health;
 mod impact;
 mod metadata;
-mod meter;
-mod once;
+mod numbers;
 mod partitions;
 mod queries;
 mod recording;
@@ -32,7 +31,9 @@ mod snapshots;
 #[cfg(test)]
 mod tests;
 
-pub use clients::{client_traffic, groups, shares};
+pub use crate::pipelines::client_traffic;
+pub use crate::view::ClockReading;
+pub use clients::{groups, shares};
 pub use recording::{file, recorder};
 
 use brokers::{broker, disk_loss, quorum};
@@ -47,9 +48,10 @@ pub use impact::LinkReport;
 use super::ledger::LedgerReport;
 use super::rules::RuleChecker;
 use super::view::{
-    ActiveFault, BrokenRule, BrokerCard, BrokerState, Capabilities, ClockMode, ClusterView, EventKind, FaultChip,
-    LedgerView, PartitionSeverity, PartitionTotals, ViewChange, ViewRequest,
+    ActiveFault, BrokenRule, BrokerCard, BrokerState, Capabilities, ClusterView, EventKind, FaultChip, LedgerView,
+    PartitionSeverity, PartitionTotals, ViewChange, ViewRequest,
 };
+use crate::meter::SampleRing;
 use broker::ObservedBroker;
 use client_traffic::ClientTraffic;
 use coordinators::CoordinatorSnapshots;
@@ -60,7 +62,6 @@ use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{EventId, SnapshotScope};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use meter::SampleRing;
 use partition::{BrokerLiveness, Liveness, ObservedPartition};
 use partitions::{ObservedPartitions, SeverityChange};
 use serde::{Deserialize, Serialize};
@@ -101,16 +102,6 @@ pub struct ObserverConfig {
     pub cluster: ClusterConfig,
     /// The brokers and their ports for clients.
     pub brokers: Vec<(BrokerId, u16)>,
-}
-
-/// The time of a cluster: cluster time, wall time and the mode of its clock.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct ClockReading {
-    /// Cluster time, milliseconds since the cluster's start.
-    pub at_ms: u64,
-    /// The same time in milliseconds since 1970 UTC.
-    pub wall_ms: i64,
-    pub clock: ClockMode,
 }
 
 /// An event of the host: an action of it, or something that happened to it.
@@ -167,7 +158,7 @@ impl groups::GroupContext for ObserverGroupContext<'_> {
 /// the console's views. A clone continues independently.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Observer {
-    #[serde(with = "once")]
+    #[serde(with = "crate::once")]
     setup: Arc<ObserverConfig>,
     /// It observes an attached cluster: no bytes, no rules, no exact times.
     #[serde(rename = "is_outside")]
@@ -176,7 +167,7 @@ pub struct Observer {
     brokers: BTreeMap<BrokerId, ObservedBroker>,
     #[serde(rename = "lives")]
     liveness: BrokerLiveness,
-    #[serde(with = "once")]
+    #[serde(with = "crate::once")]
     image: Arc<MetadataImage>,
     image_from: Option<BrokerId>,
     partitions: ObservedPartitions,
@@ -443,11 +434,6 @@ impl Observer {
     /// Ends the fact of a note.
     pub fn end_event(&mut self, event: EventId) {
         self.events.end(event, self.moment.at_ms);
-    }
-
-    /// Ends all lasting facts with this text.
-    pub fn end_events_by_text(&mut self, text: &str) {
-        self.events.end_by_text(text, self.moment.at_ms);
     }
 
     /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need

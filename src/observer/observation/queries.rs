@@ -8,7 +8,7 @@
 use super::Observer;
 use super::attached::GroupLag;
 use super::partition::ObservedPartition as Known;
-use super::topics::is_internal;
+use crate::partition_name::is_internal;
 use crate::view::{BrokerState, GroupState, PartitionName, PartitionSeverity, PartitionView, TopicSummary};
 use kafkarium_command::predicate::{
     ClusterMetric, ClusterQuery, GroupStats, PartitionMetric, ReplicaList, TopicAccess,

@@ -5,7 +5,7 @@
 //!
 //! Not here: the content (`partitions`, `topics`, `groups`), and how long it is kept (`recorder`).
 
-use super::once::Deduplicated;
+use crate::once::Deduplicated;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::any::Any;

@@ -9,13 +9,10 @@
 //!
 //! Not here: the meaning of names (`names`).
 
-use super::names::{self, ApplicationKind, ApplicationName};
+use super::client_traffic::{CLIENT_EXPIRY_MS, ClientKey, ClientTraffic, LocalProcess, ObservedClient, TopicTraffic};
+use super::names::{self, ApplicationName};
 use crate::client_counters::TrafficDirection;
-use crate::observation::ClockReading;
-use crate::observation::client_traffic::{
-    CLIENT_EXPIRY_MS, ClientKey, ClientTraffic, LocalProcess, ObservedClient, TopicTraffic,
-};
-use crate::view::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines};
+use crate::view::{Application, ApplicationKind, Bottleneck, ClockReading, PipelineEdge, PipelineTopic, Pipelines};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;

@@ -4,6 +4,7 @@
 //!
 //! Not here: counting (`client_counters`), and drawing.
 
+pub mod client_traffic;
 mod graph;
 mod names;
 pub mod record_pairs;
@@ -11,4 +12,3 @@ pub mod record_pairs;
 mod tests;
 
 pub use graph::{GraphInput, GroupInput, TopicLag, build_pipelines};
-pub use names::ApplicationKind;

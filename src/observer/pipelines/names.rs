@@ -6,41 +6,7 @@
 //!
 //! Not here: other relations between clients (`graph`).
 
-use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
-
-/// The framework of an application.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "snake_case")]
-#[schema(as = Kind)]
-pub enum ApplicationKind {
-    /// None: plain clients.
-    #[default]
-    Clients,
-    /// Kafka Streams.
-    Streams,
-    /// A connector of Kafka Connect.
-    Connect,
-    /// Spark's Structured Streaming.
-    Spark,
-    Flink,
-    /// A load or reader that a command of kafkarium started.
-    Load,
-}
-
-impl ApplicationKind {
-    /// Its name for people; empty for plain clients.
-    pub fn label(self) -> &'static str {
-        match self {
-            ApplicationKind::Clients => "",
-            ApplicationKind::Streams => "Kafka Streams",
-            ApplicationKind::Connect => "Kafka Connect",
-            ApplicationKind::Spark => "Spark",
-            ApplicationKind::Flink => "Flink",
-            ApplicationKind::Load => "kafkarium",
-        }
-    }
-}
+use crate::view::ApplicationKind;
 
 /// An application, as derived from the names of its clients.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,10 +1,9 @@
 //! Tests of the graph that follows from the traffic of clients.
 
-use super::{ApplicationKind, GraphInput, GroupInput, TopicLag, build_pipelines};
+use super::client_traffic::{ClientTraffic, LocalProcess};
+use super::{GraphInput, GroupInput, TopicLag, build_pipelines};
 use crate::client_counters::{ClientIdentity, ConnectionReport, TrafficDirection, TransferCounts};
-use crate::observation::ClockReading;
-use crate::observation::client_traffic::{ClientTraffic, LocalProcess};
-use crate::view::{Application, PipelineEdge, Pipelines};
+use crate::view::{Application, ApplicationKind, ClockReading, PipelineEdge, Pipelines};
 use kafkarium_command::predicate::TopicAccess;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use kafkarium_engine::time::Instant;

@@ -87,7 +87,7 @@ impl RuleChecker {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), Violation> {
+    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), Violation> {
         let mut replicas = snapshot.replicas.iter();
         replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
     }
@@ -97,7 +97,7 @@ impl RuleChecker {
 ///
 /// # Errors
 /// The first rule that is broken.
-pub fn check_metadata_change(
+pub(crate) fn check_metadata_change(
     cluster: &ClusterConfig,
     before: &MetadataImage,
     image: &MetadataImage,

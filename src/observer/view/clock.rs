@@ -29,6 +29,16 @@ impl Default for ClockMode {
     }
 }
 
+/// The time of a cluster: cluster time, wall time and the mode of its clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct ClockReading {
+    /// Cluster time, milliseconds since the cluster's start.
+    pub at_ms: u64,
+    /// The same time in milliseconds since 1970 UTC.
+    pub wall_ms: i64,
+    pub clock: ClockMode,
+}
+
 /// Which simulated cluster is shown, and at which step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SimulationInfo {

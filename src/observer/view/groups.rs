@@ -292,7 +292,7 @@ impl GroupDetail {
 
     /// The partitions whose member makes no progress although records wait, the longest wait first. The time before the group became stable does not
     /// count.
-    pub fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartition> {
+    pub(crate) fn stalled_partitions(&self, now_ms: u64) -> Vec<&GroupPartition> {
         let is_new = now_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS;
         let is_stalled = |one: &&GroupPartition| one.owner.is_some() && one.stalled_ms >= STUCK_AFTER_MS && !is_new;
         let mut stalled: Vec<&GroupPartition> = self.partitions.iter().filter(is_stalled).collect();

@@ -16,7 +16,6 @@ mod faults;
 mod groups;
 mod lesson;
 mod messages;
-mod name;
 mod partition_detail;
 mod pipelines;
 mod quorum;
@@ -24,11 +23,12 @@ mod recorded;
 mod sql;
 mod topics;
 
+pub use crate::partition_name::PartitionName;
 pub use crate::rules::{BrokenRule, RulesVerdict};
 pub use attached::{AttachedStatus, DataKind, MissingData};
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultChip, FaultKind, NextWake, QuorumRole};
-pub use clock::{ClockMode, SimulationInfo, wall_at};
+pub use clock::{ClockMode, ClockReading, SimulationInfo, wall_at};
 pub use faults::{
     CommandImpact, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic, LinkView,
 };
@@ -41,12 +41,14 @@ pub use groups::{
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};
 pub use messages::{WireDetail, WireEnd, WireField, WireMessage, WireRequest, WireState, WireView, short_client};
-pub use name::PartitionName;
 pub use partition_detail::{
     FollowerReader, PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaDetail, Truncation,
     TruncationStage, epoch_at,
 };
-pub use pipelines::{Application, Bottleneck, PipelineEdge, PipelineTopic, Pipelines, format_client_metrics};
+pub use pipelines::{
+    Application, ApplicationKind, Bottleneck, LocalProcess, PipelineEdge, PipelineTopic, Pipelines,
+    format_client_metrics,
+};
 pub use quorum::{
     Ballot, ElectionStatus, LeaderTerm, MetadataLine, QuorumMessage, QuorumReach, QuorumReplica, QuorumState,
     QuorumView, VoteRecord, VoteState,

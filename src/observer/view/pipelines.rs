@@ -6,12 +6,10 @@
 //! Not here: how applications are found (`pipelines`), and the display.
 
 use super::PartitionSeverity;
-use crate::observation::client_traffic::LocalProcess;
-use crate::pipelines::ApplicationKind;
 use kafkarium_command::predicate::TopicAccess;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::telemetry::ClientMetrics;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 use utoipa::ToSchema;
@@ -85,6 +83,48 @@ struct ClientMetricsSchema {
     /// The mean time that a consumer waits for the response to a commit, in microseconds.
     #[schema(required = false)]
     commit_latency_us: u64,
+}
+
+/// The framework of an application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = Kind)]
+pub enum ApplicationKind {
+    /// None: plain clients.
+    #[default]
+    Clients,
+    /// Kafka Streams.
+    Streams,
+    /// A connector of Kafka Connect.
+    Connect,
+    /// Spark's Structured Streaming.
+    Spark,
+    Flink,
+    /// A load or reader that a command of kafkarium started.
+    Load,
+}
+
+impl ApplicationKind {
+    /// Its name for people; empty for plain clients.
+    pub fn label(self) -> &'static str {
+        match self {
+            ApplicationKind::Clients => "",
+            ApplicationKind::Streams => "Kafka Streams",
+            ApplicationKind::Connect => "Kafka Connect",
+            ApplicationKind::Spark => "Spark",
+            ApplicationKind::Flink => "Flink",
+            ApplicationKind::Load => "kafkarium",
+        }
+    }
+}
+
+/// A process on the brokers' machine.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[schema(as = Process)]
+pub struct LocalProcess {
+    pub pid: u32,
+    /// The program, or the script that an interpreter runs.
+    pub name: Arc<str>,
 }
 
 /// The traffic between an application and a topic.

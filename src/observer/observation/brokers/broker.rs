@@ -5,9 +5,9 @@
 //!
 //! Not here: its replicas (`partitions`).
 
-use super::super::meter::{RateMeter, SampleRing};
 use super::super::partition::Liveness;
 use super::super::partitions::BrokerLoad;
+use crate::meter::{RateMeter, SampleRing};
 use crate::view::{BrokerCard, BrokerState, FaultChip, NextWake, OutageSummary, QuorumRole};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumSnapshot};
@@ -75,7 +75,7 @@ pub(in super::super) struct ObservedBroker {
     /// Records that it has truncated since it came back.
     #[serde(rename = "cut")]
     pub(in super::super) truncated_records: u64,
-    #[serde(with = "super::super::once::option")]
+    #[serde(with = "crate::once::option")]
     pub(in super::super) quorum: Option<Arc<QuorumSnapshot>>,
     broker_epoch: Option<i64>,
     next_wake: Option<NextWake>,

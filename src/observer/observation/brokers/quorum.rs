@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::super::explain::group_digits;
+use super::super::numbers::group_digits;
 
 /// How many metadata records are kept as text.
 const RECORDS_MAX: usize = 64;
@@ -42,9 +42,9 @@ struct MetadataEntry {
 /// The metadata records, terms and voters that are retained beyond the last snapshots.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct QuorumHistory {
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     records: Arc<BTreeMap<i64, MetadataEntry>>,
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     terms: Arc<Vec<LeaderTerm>>,
     /// The event of the last election.
     pub(in super::super) elected: Option<EventId>,

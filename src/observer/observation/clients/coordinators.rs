@@ -57,12 +57,12 @@ impl CoordinatedTransaction {
 /// The groups, transactional ids and share partitions that each broker last reported.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct CoordinatorSnapshots {
-    #[serde(with = "super::super::once::values")]
+    #[serde(with = "crate::once::values")]
     groups: BTreeMap<BrokerId, Arc<Vec<CoordinatedGroup>>>,
-    #[serde(with = "super::super::once::values")]
+    #[serde(with = "crate::once::values")]
     transactions: BTreeMap<BrokerId, Arc<Vec<CoordinatedTransaction>>>,
     /// The records of share groups, by the leader of their partitions.
-    #[serde(default, with = "super::super::once::values")]
+    #[serde(default, with = "crate::once::values")]
     pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
 }
 

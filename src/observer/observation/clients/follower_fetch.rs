@@ -6,7 +6,7 @@
 
 use super::super::Observer;
 use super::super::partition::ObservedPartition;
-use super::client_traffic::ObservedClient;
+use crate::pipelines::client_traffic::ObservedClient;
 use crate::view::{EventKind, ExplanationStep, FollowerReader, GroupDetail, GroupMember};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;

@@ -2,7 +2,6 @@
 //!
 //! Not here: how clients become applications (`observer/pipelines`).
 
-pub mod client_traffic;
 pub(super) mod coordinators;
 mod follower_fetch;
 pub mod groups;

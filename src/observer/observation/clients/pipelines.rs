@@ -3,8 +3,8 @@
 //! Not here: how clients become applications (`observer/pipelines`).
 
 use super::super::Observer;
-use super::client_traffic::{ClientTraffic, LocalProcess};
 use crate::client_counters::ConnectionReport;
+use crate::pipelines::client_traffic::{ClientTraffic, LocalProcess};
 use crate::pipelines::{GraphInput, build_pipelines};
 use crate::view::Pipelines;
 use kafkarium_protocol::ids::ConnectionId;

@@ -5,7 +5,7 @@
 //!
 //! Not here: the ring buffer (`event_ring`).
 
-use super::super::explain::group_digits;
+use super::super::numbers::group_digits;
 use super::super::partition::{EventRef, Liveness, liveness_of};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;

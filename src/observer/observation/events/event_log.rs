@@ -5,7 +5,6 @@
 //! Not here: causes and durations (`event_ring`).
 
 use super::super::Observer;
-use super::event_ring::NewClusterEvent;
 use crate::event_buffer::EventBuffer;
 use crate::view::{EventKind as Shown, PartitionName, wall_at};
 use kafkarium_engine::observe::{EventKind, GroupEvent};
@@ -32,16 +31,15 @@ struct EventLogEntry {
 pub(in super::super) struct EventLog(EventBuffer<EventLogEntry, CAPACITY>);
 
 impl EventLog {
-    pub(in super::super) fn add(&mut self, new: &NewClusterEvent) {
-        self.0.push(EventLogEntry {
-            at_ms: new.at_ms,
-            kind: new.kind,
-            text: new.text.clone(),
-            broker: new.broker,
-            partition: new.partition.as_ref().map(|(_, name)| name.clone()),
-            topic: None,
-            group: None,
-        });
+    pub(super) fn add(
+        &mut self,
+        at_ms: u64,
+        kind: Shown,
+        text: String,
+        broker: Option<BrokerId>,
+        partition: Option<PartitionName>,
+    ) {
+        self.0.push(EventLogEntry { at_ms, kind, text, broker, partition, topic: None, group: None });
     }
 
     /// Adds the topic or group of this event to the last entry, which was made from it.

@@ -145,10 +145,10 @@ pub(in super::super) struct EventRing {
     links: HashMap<EventId, EventLink>,
     order: VecDeque<EventId>,
     /// The lasting facts, by kind and partition.
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     #[serde(rename = "open")]
     ongoing_for: Arc<BTreeMap<(EventKind, PartitionId), u64>>,
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     ongoing: Arc<BTreeSet<u64>>,
     last_host_event: u64,
     /// Events that are taken in now happened after this time; `None`: at their own time.
@@ -190,7 +190,8 @@ impl EventRing {
     /// Adds a fact, and returns the id of the fact that it is or is combined with.
     pub(in super::super) fn add(&mut self, mut new: NewClusterEvent) -> u64 {
         self.revision += 1;
-        self.log.add(&new);
+        let name = new.partition.as_ref().map(|(_, name)| name.clone());
+        self.log.add(new.at_ms, new.kind, new.text.clone(), new.broker, name);
         new.cause = self.decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
         let id = match self.merge_target(&new).and_then(|id| self.ring.by_number_mut(id)) {
@@ -283,13 +284,6 @@ impl EventRing {
         if let Some(EventLink::Entry(id)) = self.links.get(&event).copied() {
             self.end_one(id, at_ms);
         }
-    }
-
-    /// Ends all lasting facts with this text.
-    pub(in super::super) fn end_by_text(&mut self, text: &str, at_ms: u64) {
-        let of = |id: &u64| self.get(*id).is_some_and(|entry| entry.text == text);
-        let ended: Vec<u64> = self.ongoing.iter().copied().filter(of).collect();
-        ended.into_iter().for_each(|id| self.end_one(id, at_ms));
     }
 
     fn end_one(&mut self, id: u64, at_ms: u64) {

@@ -4,7 +4,7 @@
 //!
 //! Not here: colours and widths.
 
-use super::super::explain::group_digits;
+use super::super::numbers::group_digits;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::{ConfigResource, MetadataRecord, PartitionState};

@@ -3,9 +3,10 @@
 //! Invariants: as in `why`. Why the code of a consumer is slow is unknown; the known facts about it are shown instead.
 
 use super::super::Observer;
+use super::super::numbers::group_digits;
 use super::pipelines::PAUSE_MS;
-use super::{format_ms, group_digits};
 use crate::view::{EventKind, Explanation, ExplanationStep, GroupDetail, GroupMember, GroupState, StuckGroup};
+use kafkarium_engine::time::format_duration;
 
 /// An application that waits for records for less than this part of its time is busy, in millionths.
 const IDLE_RATIO_MIN: u64 = 100_000;
@@ -54,7 +55,7 @@ impl Observer {
         let wait_ms = |member: &&GroupMember| self.flows.throttle_ms(&member.client, &member.host);
         let worst = group.members.iter().max_by_key(wait_ms)?;
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
-        let (client, wait) = (&worst.client, format_ms(wait_ms));
+        let (client, wait) = (&worst.client, format_duration(wait_ms));
         let text = format!("{client} has used up a quota: brokers make it wait up to {wait} after a request.");
         Some(ExplanationStep { at_ms: self.moment.at_ms, kind: EventKind::Throttled, text, expected: false })
     }
@@ -69,8 +70,8 @@ impl Observer {
         let text = format!(
             "The application {} takes {} between polls, and may take {} (max.poll.interval.ms).",
             slowest.client,
-            format_ms(between_ms),
-            format_ms(may_ms)
+            format_duration(between_ms),
+            format_duration(may_ms)
         );
         // Clients of librdkafka do not report how often they poll.
         let busiest = group.members.iter().filter(|_| between_ms == 0).find_map(|member| {
@@ -117,7 +118,7 @@ impl Observer {
         if let Some(member) = member {
             let (client, heartbeat_ms) = (&member.client, member.last_request_ms.unwrap_or(now_ms));
             let silent_ms = now_ms.saturating_sub(heartbeat_ms);
-            let session = format_ms(member.session_timeout_ms);
+            let session = format_duration(member.session_timeout_ms);
             // Clients send at least three heartbeats per session timeout.
             if silent_ms > member.session_timeout_ms / 2 {
                 let text = format!(
@@ -166,7 +167,7 @@ impl Observer {
             "If nothing changes, broker {} aborts it (transaction.timeout.ms = {}). Until then consumers with \
              read_committed wait where it began.",
             row.coordinator,
-            format_ms(open.timeout_ms)
+            format_duration(open.timeout_ms)
         );
         explanation.steps.push(step(now_ms + open.timeout_ms.saturating_sub(open.for_ms), text, true));
         Some(explanation)

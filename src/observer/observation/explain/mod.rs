@@ -14,34 +14,17 @@ use super::Observer;
 use super::broker::{BrokerOutage, ObservedBroker};
 use super::describe::NO_RIGHT;
 use super::event_ring::ClusterEvent;
+use super::numbers::group_digits;
 use super::partition::{Liveness, ObservedPartition, liveness_of};
 use crate::view::{BrokerState, EventKind, ExplainSubject, Explanation, ExplanationStep, PartitionSeverity};
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
 use kafkarium_engine::observe::EventId;
-use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
 
 /// How long a loss that is over is still explained while there is no other problem, in milliseconds.
 const RECENT_MS: u64 = 120_000;
 /// The maximum length of a chain.
 const STEPS_MAX: usize = 12;
-
-/// `12,866`.
-pub(super) fn group_digits(number: i64) -> String {
-    let digits = number.unsigned_abs().to_string();
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    if number < 0 { format!("−{text}") } else { text }
-}
-
-pub(super) fn format_ms(duration: u64) -> String {
-    format_duration(duration)
-}
 
 impl Observer {
     /// The causes of something; `None` if there is nothing to explain.

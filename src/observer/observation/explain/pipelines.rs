@@ -4,10 +4,11 @@
 //! else explains the lag.
 
 use super::super::Observer;
-use super::{format_ms, group_digits};
+use super::super::numbers::group_digits;
 use crate::view::{
     Application, Bottleneck, EventKind, Explanation, ExplanationStep, FaultKind, GroupState, PipelineEdge,
 };
+use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 
@@ -64,7 +65,7 @@ impl Observer {
         if let Some(event) = self.events.newest(EventKind::Throttled, &one.name) {
             add_step(event.kind, format!("{}.", event.text()));
         }
-        let wait = format_ms(one.throttle_ms);
+        let wait = format_duration(one.throttle_ms);
         add_step(EventKind::Throttled, format!("Brokers read nothing from it for up to {wait} after a request."));
         true
     }
@@ -74,7 +75,7 @@ impl Observer {
         let mut is_explained = false;
         for group in &one.groups {
             let Some(status) = self.groups.status(group, &self.group_context()) else { continue };
-            let since = format_ms(self.moment.at_ms.saturating_sub(status.since_ms));
+            let since = format_duration(self.moment.at_ms.saturating_sub(status.since_ms));
             let text = match status.state {
                 GroupState::Stable | GroupState::Empty => continue,
                 GroupState::NoCoordinator => format!("Its group {group} has no coordinator."),
@@ -126,7 +127,8 @@ impl Observer {
 fn explain_pause(one: &Application, add_step: &mut impl FnMut(EventKind, String)) -> bool {
     let is_long = one.pause_ms >= PAUSE_MS;
     if is_long {
-        let text = format!("A consumer took {} to process a fetch before its next poll.", format_ms(one.pause_ms));
+        let text =
+            format!("A consumer took {} to process a fetch before its next poll.", format_duration(one.pause_ms));
         add_step(EventKind::Suspended, text);
     }
     is_long

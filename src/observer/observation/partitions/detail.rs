@@ -56,7 +56,7 @@ struct PastTruncation {
 pub(in super::super) struct PartitionDetailState {
     #[serde(rename = "looked_into")]
     selected: Option<PartitionId>,
-    #[serde(rename = "told", with = "super::super::once::values")]
+    #[serde(rename = "told", with = "crate::once::values")]
     reports: BTreeMap<BrokerId, Arc<LogDetailReport>>,
     /// The ranges that were last read from the stores of brokers that do not answer.
     read: BTreeMap<BrokerId, LogRange>,

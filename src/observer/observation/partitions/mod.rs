@@ -32,11 +32,6 @@ const NAME_BYTES: usize = 48;
 /// The order of the rows: by group, with internal topics last in each, then by the user's sort order, then by name.
 type RowKey = (u8, bool, Reverse<u64>, PartitionName);
 
-/// Whether a partition belongs to an internal topic. Those of users come first.
-fn is_internal(name: &PartitionName) -> bool {
-    topics::is_internal(&name.topic)
-}
-
 /// The counts of one broker's partitions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct BrokerLoad {
@@ -105,7 +100,7 @@ impl Listing {
         let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
         !is_sought
             && !is_opened
-            && is_internal(&partition.name)
+            && partition.name.is_internal()
             && partition.counted.severity >= PartitionSeverity::MissingCopy
     }
 
@@ -155,7 +150,7 @@ impl Listing {
             RowSort::RecordsBehind => counted.behind_max,
             RowSort::Rate => counted.watermark_per_s,
         };
-        (self.group(counted.severity), is_internal(&partition.name), Reverse(weight), partition.name.clone())
+        (self.group(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
     }
 
     /// The sort key of the row that the partitions of a topic share.
@@ -185,7 +180,7 @@ struct PartitionCounters {
     totals: PartitionTotals,
     under_replicated: u32,
     /// All partitions that are not healthy, worst first.
-    #[serde(with = "super::once")]
+    #[serde(with = "crate::once")]
     attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
     #[serde(skip, default = "Listing::unsorted")]
     listing: Listing,
@@ -228,7 +223,7 @@ impl PartitionCounters {
             }
         }
         if counted.severity != PartitionSeverity::Healthy {
-            let key = (counted.severity, is_internal(&partition.name), partition.name.clone());
+            let key = (counted.severity, partition.name.is_internal(), partition.name.clone());
             let attention = Arc::make_mut(&mut self.attention);
             if add {
                 attention.insert(key)
@@ -248,7 +243,7 @@ impl PartitionCounters {
 pub(super) struct ObservedPartitions {
     map: SharedMap<PartitionId, ObservedPartition>,
     /// Only changes with the topics, so copies share it.
-    #[serde(with = "super::once")]
+    #[serde(with = "crate::once")]
     names: Arc<BTreeMap<PartitionName, PartitionId>>,
     tally: PartitionCounters,
     /// The measurements behind the rates.

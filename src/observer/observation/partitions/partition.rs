@@ -6,7 +6,7 @@
 //!
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
-use super::super::meter::RateMeter;
+use crate::meter::RateMeter;
 use crate::view::{FoldedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaBar, ReplicaRole};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
@@ -115,7 +115,7 @@ pub(in super::super) struct ObservedPartition {
     pub(in super::super) id: PartitionId,
     pub(in super::super) name: PartitionName,
     /// Shared by copies, because only decisions change it.
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     pub(in super::super) state: Arc<PartitionState>,
     pub(in super::super) min_isr: u32,
     #[serde(rename = "seen")]

@@ -5,10 +5,11 @@
 //!
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
-use super::super::meter::SampleRing;
 use super::super::shared_map::SharedMap;
 use super::partition::PartitionContribution;
 use super::ranked_set::RankedSet;
+use crate::meter::SampleRing;
+use crate::partition_name::is_internal;
 use crate::view::{
     PartitionSeverity, PipelineTopic, PlacementRequest, PlacementView, SettingSource, TopicDetail, TopicRow,
     TopicSetting, TopicSort, TopicSums, TopicsRequest, TopicsView,
@@ -28,11 +29,6 @@ use std::sync::Arc;
 const RATE_EVERY_MS: u64 = 1_000;
 /// How many samples are kept of each topic.
 const RATES: usize = 60;
-
-/// Whether a topic is internal.
-pub(in super::super) fn is_internal(topic: &str) -> bool {
-    topic.starts_with("__")
-}
 
 /// Sums over the partitions of a topic.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -16,8 +16,10 @@
 //!
 //! Not here: when a state is recorded (`recorder`), and what it contains (`past`).
 
-use super::super::once::{with_read_table, with_write_table};
-use super::super::{Observer, recorder::Recorder};
+use super::super::Observer;
+use super::recorder::Recorder;
+pub use super::recorder::Recording;
+use crate::once::{with_read_table, with_write_table};
 use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -39,13 +41,6 @@ pub const CONTENT_MAX: u64 = 512 << 20;
 const DEPTH_MAX: usize = 100;
 /// zstd's default. Recorded states are similar, so a higher level gains little.
 const LEVEL: i32 = 3;
-
-/// The recorded states of a cluster: see [`Recorder::recording`].
-#[derive(Debug)]
-pub struct Recording {
-    pub(in super::super) frames: Vec<Arc<Observer>>,
-    pub(in super::super) present: Observer,
-}
 
 #[derive(Debug, Serialize, Deserialize)]
 struct FileHeader {

@@ -6,7 +6,8 @@
 //!
 //! Not here: which states are kept, and for how long (`recorder`).
 
-use super::super::{ClockReading, Observer, STRIP_EVERY_MS, groups::ObservedGroups, meter::SampleRing};
+use super::super::{ClockReading, Observer, STRIP_EVERY_MS, groups::ObservedGroups};
+use crate::meter::SampleRing;
 use crate::rules::RuleChecker;
 use crate::view::{AttachedStatus, Capabilities, ClockMode, ClusterView, HostInfo, Timeline, ViewRequest};
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};

@@ -8,7 +8,6 @@
 //! Not here: the content of a state (`past`), and events, which the present has (`facts`).
 
 use super::super::Observer;
-use super::file::Recording;
 use crate::view::{ClusterView, RecordedRange, ViewRequest};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -47,6 +46,13 @@ struct Frame {
     observer: Arc<Observer>,
 }
 
+/// The recorded states of a cluster: see [`Recorder::recording`].
+#[derive(Debug)]
+pub struct Recording {
+    pub(in super::super) frames: Vec<Arc<Observer>>,
+    pub(in super::super) present: Observer,
+}
+
 /// Records the observed state of a live cluster several times a second, within limits of time and memory.
 #[derive(Debug)]
 pub struct Recorder {
@@ -74,7 +80,7 @@ impl Recorder {
     }
 
     /// A recorder with the states of a file. It records nothing more.
-    pub fn from_frames(frames: Vec<Arc<Observer>>) -> Recorder {
+    pub(crate) fn from_frames(frames: Vec<Arc<Observer>>) -> Recorder {
         let mut recorder = Recorder::default();
         for observer in frames {
             let (at_ms, last_event_id) = (observer.moment().at_ms, observer.events.last_id());

@@ -4,7 +4,8 @@ use super::*;
 use crate::ledger::RecordLoss;
 use crate::observation::partition::PartitionContribution;
 use crate::view::{
-    ExplainSubject, PartitionName, PartitionSeverity, QuorumRole, RowSort, Severity, TopicSort, TopicsRequest,
+    ClockMode, ExplainSubject, PartitionName, PartitionSeverity, QuorumRole, RowSort, Severity, TopicSort,
+    TopicsRequest,
 };
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;

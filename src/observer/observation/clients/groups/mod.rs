@@ -5,7 +5,7 @@
 //!
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
-use super::super::meter::SampleRing;
+use crate::meter::SampleRing;
 use crate::pipelines::GroupInput;
 use crate::view::{
     BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState, GroupsRequest,
@@ -54,7 +54,7 @@ type NamedPartition = (Arc<str>, i32);
 /// The state of one group.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct ObservedGroup {
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     #[serde(rename = "told")]
     snapshot: Arc<GroupSnapshot>,
     coordinator: BrokerId,
@@ -65,10 +65,10 @@ struct ObservedGroup {
     lag: Option<u64>,
     lag_history: SampleRing<u64>,
     /// The newest last.
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     rebalances: Arc<Vec<GroupRebalance>>,
     /// The assignment when the group was last stable or empty.
-    #[serde(with = "super::super::once")]
+    #[serde(with = "crate::once")]
     owners: Arc<BTreeMap<NamedPartition, Arc<str>>>,
     /// Lag and high watermark of each partition with a committed offset.
     histories: BTreeMap<NamedPartition, SampleRing<(u64, i64)>>,
@@ -110,7 +110,7 @@ pub(in super::super) trait GroupContext {
 /// The consumer groups of a cluster, assembled from the snapshots of their coordinators.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(in super::super) struct ObservedGroups {
-    #[serde(with = "super::super::once::values")]
+    #[serde(with = "crate::once::values")]
     known: BTreeMap<Arc<str>, Arc<ObservedGroup>>,
     /// When their coordinators last reported them.
     #[serde(skip)]

@@ -4,17 +4,17 @@
 //! Invariants: the connections of a client to all brokers count as one, so a client stays known when a broker dies. A
 //! client that was silent for [`CLIENT_EXPIRY_MS`] is forgotten. Rates fall to zero by themselves.
 //!
-//! Not here: how clients become applications (`pipelines`).
+//! Not here: how clients become applications (`graph`).
 
-use super::super::ClockReading;
-use super::super::meter::{RateMeter, SampleRing};
 use crate::client_counters::{ClientIdentity, ConnectionReport, TrafficDirection, TransferCounts};
+use crate::meter::{RateMeter, SampleRing};
+use crate::view::ClockReading;
+pub use crate::view::LocalProcess;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use utoipa::ToSchema;
 
 /// How long a client is kept after its last report, in milliseconds.
 pub const CLIENT_EXPIRY_MS: u64 = 60_000;
@@ -25,15 +25,6 @@ const GAP_MS: u64 = 1_500;
 /// The interval between rate samples, and their number: a minute in total.
 const SAMPLE_MS: u64 = 1_000;
 const SAMPLES: usize = 60;
-
-/// A process on the brokers' machine.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
-#[schema(as = Process)]
-pub struct LocalProcess {
-    pub pid: u32,
-    /// The program, or the script that an interpreter runs.
-    pub name: Arc<str>,
-}
 
 /// Identifies a client.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
@@ -118,12 +109,12 @@ impl TopicTraffic {
     }
 
     /// When the last records passed.
-    pub fn last_transfer_ms(&self) -> Option<u64> {
+    pub(crate) fn last_transfer_ms(&self) -> Option<u64> {
         self.marks[1].map(|(at_ms, _)| at_ms)
     }
 
     /// The last transfer before a moment: its time, and the timestamp of one of its records.
-    pub fn transfer_before(&self, at_ms: u64) -> Option<(u64, i64)> {
+    pub(crate) fn transfer_before(&self, at_ms: u64) -> Option<(u64, i64)> {
         self.marks.into_iter().flatten().rev().find(|(last_transfer_ms, _)| *last_transfer_ms <= at_ms)
     }
 
@@ -206,7 +197,7 @@ fn keep_longest(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
 /// The clients that write and read each topic, with their rates.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct ClientTraffic {
-    #[serde(with = "super::super::once::values")]
+    #[serde(with = "crate::once::values")]
     clients: BTreeMap<ClientKey, Arc<ObservedClient>>,
     /// Since when clients are counted without a gap, and until when.
     counted: Option<(u64, u64)>,
@@ -262,7 +253,11 @@ impl ClientTraffic {
     }
 
     /// The clients with a client id and host. A client has an entry for each of its transactional ids.
-    pub fn by_id_and_host(&self, client_id: &Arc<str>, host: &Arc<str>) -> impl Iterator<Item = &ObservedClient> {
+    pub(crate) fn by_id_and_host(
+        &self,
+        client_id: &Arc<str>,
+        host: &Arc<str>,
+    ) -> impl Iterator<Item = &ObservedClient> {
         let first = ClientKey { client_id: Arc::clone(client_id), host: Arc::clone(host), ..ClientKey::default() };
         let is_it = |key: &ClientKey| (&key.client_id, &key.host) == (client_id, host);
         self.clients.range(first..).take_while(move |(key, _)| is_it(key)).map(|(_, client)| &**client)
@@ -280,12 +275,12 @@ impl ClientTraffic {
     }
 
     /// Since when clients are counted without a gap: rates are known a second later. `None`: they are not counted.
-    pub fn counted_since_ms(&self) -> Option<u64> {
+    pub(crate) fn counted_since_ms(&self) -> Option<u64> {
         self.counted.map(|(since_ms, _)| since_ms)
     }
 
     /// Their approximate size in memory, without the data that they share with others.
-    pub(in super::super) fn unshared_bytes(&self, other: &ClientTraffic) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &ClientTraffic) -> usize {
         let is_own = |(key, client): &(&ClientKey, &Arc<ObservedClient>)| {
             !other.clients.get(*key).is_some_and(|other| Arc::ptr_eq(other, client))
         };

@@ -4,6 +4,11 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 
+/// Whether a topic is internal.
+pub(crate) fn is_internal(topic: &str) -> bool {
+    topic.starts_with("__")
+}
+
 /// The name of a partition, `orders-0`, or of a topic whose partitions share one row.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PartitionName {
@@ -31,7 +36,7 @@ impl PartitionName {
 
     /// Whether the topic is internal.
     pub fn is_internal(&self) -> bool {
-        self.topic.starts_with("__")
+        is_internal(&self.topic)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Serialises values that several states of a recording share only once: the first time with a number, then as that
 //! number.
 //!
-//! `#[serde(with = "once")]` is for an `Arc`, [`option`] and [`values`] for those in an `Option` or a map. They work
+//! `#[serde(with = "crate::once")]` is for an `Arc`, [`option`] and [`values`] for those in an `Option` or a map. They work
 //! only inside [`with_write_table`] and [`with_read_table`].
 //!
 //! Invariant: a number identifies one `Arc`, and is shared again after reading. A reference to nothing, or to another
@@ -23,7 +23,7 @@ thread_local! {
 }
 
 /// Writes a recording. All written values have to live until the end, because an `Arc` is identified by its address.
-pub(super) fn with_write_table<T>(write: impl FnOnce() -> T) -> T {
+pub(crate) fn with_write_table<T>(write: impl FnOnce() -> T) -> T {
     WRITTEN.set(Some(HashMap::new()));
     let done = write();
     WRITTEN.set(None);
@@ -31,7 +31,7 @@ pub(super) fn with_write_table<T>(write: impl FnOnce() -> T) -> T {
 }
 
 /// Reads a recording.
-pub(super) fn with_read_table<T>(read: impl FnOnce() -> T) -> T {
+pub(crate) fn with_read_table<T>(read: impl FnOnce() -> T) -> T {
     READ.set(Some(HashMap::new()));
     let done = read();
     READ.set(None);
@@ -39,7 +39,7 @@ pub(super) fn with_read_table<T>(read: impl FnOnce() -> T) -> T {
 }
 
 /// A shared value that is written or read.
-pub(super) struct Deduplicated<T>(pub(super) T);
+pub(crate) struct Deduplicated<T>(pub(crate) T);
 
 impl<T: Serialize> Serialize for Deduplicated<&Arc<T>> {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
@@ -75,12 +75,12 @@ impl<'de, T: Deserialize<'de> + Any + Send + Sync> Deserialize<'de> for Deduplic
 }
 
 /// Writes an `Arc`.
-pub(super) fn serialize<T: Serialize, S: Serializer>(shared: &Arc<T>, to: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn serialize<T: Serialize, S: Serializer>(shared: &Arc<T>, to: S) -> Result<S::Ok, S::Error> {
     Deduplicated(shared).serialize(to)
 }
 
 /// Reads an `Arc`.
-pub(super) fn deserialize<'de, T, D>(from: D) -> Result<Arc<T>, D::Error>
+pub(crate) fn deserialize<'de, T, D>(from: D) -> Result<Arc<T>, D::Error>
 where
     T: Deserialize<'de> + Any + Send + Sync,
     D: Deserializer<'de>,
@@ -89,17 +89,14 @@ where
 }
 
 /// The same for an `Option`.
-pub(super) mod option {
+pub(crate) mod option {
     use super::{Any, Arc, Deduplicated, Deserialize, Deserializer, Serialize, Serializer};
 
-    pub(in super::super) fn serialize<T: Serialize, S: Serializer>(
-        shared: &Option<Arc<T>>,
-        to: S,
-    ) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<T: Serialize, S: Serializer>(shared: &Option<Arc<T>>, to: S) -> Result<S::Ok, S::Error> {
         shared.as_ref().map(Deduplicated).serialize(to)
     }
 
-    pub(in super::super) fn deserialize<'de, T, D>(from: D) -> Result<Option<Arc<T>>, D::Error>
+    pub(crate) fn deserialize<'de, T, D>(from: D) -> Result<Option<Arc<T>>, D::Error>
     where
         T: Deserialize<'de> + Any + Send + Sync,
         D: Deserializer<'de>,
@@ -110,17 +107,17 @@ pub(super) mod option {
 }
 
 /// The same for the values of a map.
-pub(super) mod values {
+pub(crate) mod values {
     use super::{Any, Arc, BTreeMap, Deduplicated, Deserialize, Deserializer, Serialize, Serializer};
 
-    pub(in super::super) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
+    pub(crate) fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &BTreeMap<K, Arc<V>>,
         to: S,
     ) -> Result<S::Ok, S::Error> {
         to.collect_map(map.iter().map(|(key, value)| (key, Deduplicated(value))))
     }
 
-    pub(in super::super) fn deserialize<'de, K, V, D>(from: D) -> Result<BTreeMap<K, Arc<V>>, D::Error>
+    pub(crate) fn deserialize<'de, K, V, D>(from: D) -> Result<BTreeMap<K, Arc<V>>, D::Error>
     where
         K: Deserialize<'de> + Ord,
         V: Deserialize<'de> + Any + Send + Sync,

@@ -14,7 +14,7 @@ const ANCHOR_MS: u64 = 500;
 
 /// The rate of a counter.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct RateMeter {
+pub(crate) struct RateMeter {
     /// The start of the present mean.
     from: Option<(u64, u64)>,
     /// The start of the next mean.
@@ -24,7 +24,7 @@ pub(super) struct RateMeter {
 
 impl RateMeter {
     /// Takes a reading of the counter.
-    pub(super) fn record(&mut self, at_ms: u64, value: u64) {
+    pub(crate) fn record(&mut self, at_ms: u64, value: u64) {
         let Some((from_ms, from)) = self.from.filter(|(from_ms, from)| *from <= value && *from_ms <= at_ms) else {
             *self = RateMeter { from: Some((at_ms, value)), next: (at_ms, value), per_second: 0 };
             return;
@@ -43,12 +43,12 @@ impl RateMeter {
     }
 
     /// The mean rate per second.
-    pub(super) fn per_second(&self) -> u64 {
+    pub(crate) fn per_second(&self) -> u64 {
         self.per_second
     }
 
     /// Whether another reading of the same value would change nothing.
-    pub(super) fn is_unchanged(&self, value: u64) -> bool {
+    pub(crate) fn is_unchanged(&self, value: u64) -> bool {
         self.per_second == 0 && self.from.is_some_and(|(_, from)| from == value) && self.next.1 == value
     }
 }
@@ -56,25 +56,25 @@ impl RateMeter {
 /// Samples at even distances, the newest last.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(bound(deserialize = "T: Deserialize<'de> + Send + Sync + 'static"))]
-pub(super) struct SampleRing<T> {
+pub(crate) struct SampleRing<T> {
     every_ms: u64,
     length: usize,
     /// The slot of the last sample: its time divided by `every_ms`.
     last: Option<u64>,
     /// All but the newest, which changes until its slot ends. Copies share them.
-    #[serde(with = "super::once")]
+    #[serde(with = "crate::once")]
     ring: Arc<VecDeque<T>>,
     newest: Option<T>,
 }
 
 impl<T: Copy + Default> SampleRing<T> {
     /// A ring of `length` samples, one each `every_ms`.
-    pub(super) fn new(every_ms: u64, length: usize) -> SampleRing<T> {
+    pub(crate) fn new(every_ms: u64, length: usize) -> SampleRing<T> {
         SampleRing { every_ms, length, last: None, ring: Arc::default(), newest: None }
     }
 
     /// Takes a sample. Within one slot the last one counts; slots that were missed repeat it.
-    pub(super) fn push(&mut self, at_ms: u64, sample: T) {
+    pub(crate) fn push(&mut self, at_ms: u64, sample: T) {
         let slot = at_ms / self.every_ms;
         let missed = self.last.map_or(1, |last| slot.saturating_sub(last));
         if missed > 0 {
@@ -101,22 +101,22 @@ impl<T: Copy + Default> SampleRing<T> {
     }
 
     /// The newest `count` samples, oldest first; fewer at the start.
-    pub(super) fn newest(&self, count: usize) -> Vec<T> {
+    pub(crate) fn newest(&self, count: usize) -> Vec<T> {
         self.range(self.len().saturating_sub(count), self.len()).collect()
     }
 
     /// The size of its ring in memory, if it is not shared.
-    pub(super) fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.ring.capacity() * size_of::<T>()
     }
 
     /// The same, or 0 if it is shared with another.
-    pub(super) fn unshared_bytes(&self, other: &SampleRing<T>) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &SampleRing<T>) -> usize {
         if Arc::ptr_eq(&self.ring, &other.ring) { 0 } else { self.memory_bytes() }
     }
 
     /// Whether every sample has this value.
-    pub(super) fn is_all(&self, sample: T) -> bool
+    pub(crate) fn is_all(&self, sample: T) -> bool
     where
         T: PartialEq,
     {
@@ -124,7 +124,7 @@ impl<T: Copy + Default> SampleRing<T> {
     }
 
     /// Whether another sample in this slot, of the same value, would change nothing.
-    pub(super) fn is_unchanged(&self, at_ms: u64, sample: T) -> bool
+    pub(crate) fn is_unchanged(&self, at_ms: u64, sample: T) -> bool
     where
         T: PartialEq,
     {
@@ -133,7 +133,7 @@ impl<T: Copy + Default> SampleRing<T> {
 
     /// The `window_ms` before a time as `columns` values, oldest first, each folded from its samples. Columns before the first sample have
     /// the default value.
-    pub(super) fn columns_until(&self, at_ms: u64, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+    pub(crate) fn columns_until(&self, at_ms: u64, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
         let slots = window_ms.div_ceil(self.every_ms).max(1);
         let later = self.last.map_or(0, |last| last.saturating_sub(at_ms / self.every_ms));
         let have = (self.len() as u64).saturating_sub(later);
@@ -149,7 +149,7 @@ impl<T: Copy + Default> SampleRing<T> {
     }
 
     /// The same up to the newest sample.
-    pub(super) fn columns(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+    pub(crate) fn columns(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
         self.columns_until(u64::MAX, window_ms, columns, fold)
     }
 }
