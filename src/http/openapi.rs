@@ -12,8 +12,7 @@ use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{ObjectBuilder, OpenApi, Ref, Type};
 use utoipa::{Modify, ToResponse, ToSchema};
 
-/// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of other sites, 503 if the
-/// cluster does not respond in time
+/// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of other sites, 503 if the cluster does not respond in time
 #[derive(ToResponse)]
 struct Refused(ErrorBody);
 

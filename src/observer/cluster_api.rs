@@ -204,6 +204,7 @@ pub struct PartitionReport {
     pub leader: Option<i32>,
     /// Rises with each new leader.
     pub leader_epoch: i32,
+    /// The in-sync replicas.
     pub isr: Vec<i32>,
     /// Whether it has fewer in-sync replicas than replicas; replicas that a reassignment adds do not count.
     pub under_replicated: bool,
@@ -294,6 +295,7 @@ pub struct TopicLedger {
 pub struct LostRange {
     pub partition: i32,
     pub first_offset: i64,
+    /// The offset of the last lost record, inclusive.
     pub last_offset: i64,
 }
 
