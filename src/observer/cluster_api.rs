@@ -1,19 +1,22 @@
 //! The state of the whole cluster at one moment for programs, and the trait [`ClusterApi`] through which they read it.
 //!
 //! Invariants: unknown values are `None` or missing, never zero. Reading the state does not slow down a console. The
-//! fields are an interface: they keep their names and meanings, and new ones can be added.
+//! fields are an interface: they keep their names and meanings, and new ones can be added. Their comments are the
+//! descriptions in the OpenAPI document, and `#[schema(as)]` keeps the names that generated clients use.
 //!
 //! Not here: the state for people, which has only the visible part (`view`), and the transport (`http`).
 //!
 //! Units: offsets count records, `_ms` are milliseconds of the cluster's clock, `bytes` are bytes.
 
-use crate::view::{GroupState, LedgerView, PartitionName, PartitionRow, PartitionSeverity, TimelineEvent};
+use crate::partition_name::is_internal;
+use crate::view::{GroupState, LedgerView, PartitionRow, PartitionSeverity, TimelineEvent};
 use kafkarium_command::CommandExecutor;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+use utoipa::ToSchema;
 
 /// A cluster as other programs access it: they run commands ([`CommandExecutor`]), read its state and receive events.
 pub trait ClusterApi: CommandExecutor {
@@ -67,7 +70,7 @@ pub struct JsonEvent {
 
 /// An event of an attached or simulated cluster as an object: it happened after `after_ms` and at `at_ms` at the latest, both in
 /// milliseconds since 1970 UTC. `wall` converts cluster time to that.
-pub fn event_to_json(event: &TimelineEvent, wall: impl Fn(u64) -> i64) -> Value {
+pub(crate) fn event_to_json(event: &TimelineEvent, wall: impl Fn(u64) -> i64) -> Value {
     json!({
         "event": event.kind.name(),
         "after_ms": event.since_ms.map(&wall),
@@ -124,7 +127,9 @@ pub struct ClusterReport {
     pub ledger: Option<LedgerView>,
 }
 
-#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+/// The state and the load of a broker.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
+#[schema(as = BrokerCensus)]
 pub struct BrokerReport {
     pub id: i32,
     /// Its address for clients, `HOST:PORT`.
@@ -142,7 +147,8 @@ pub struct BrokerReport {
 }
 
 /// What a broker has done for clients since its start.
-#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
+#[schema(as = Counts)]
 pub struct BrokerCounters {
     /// Bytes of records from producers.
     pub bytes_in: u64,
@@ -157,7 +163,8 @@ pub struct BrokerCounters {
 }
 
 /// The latency of responses since the arrival of the request. For a Fetch it includes the wait for records.
-#[derive(Debug, Clone, PartialEq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, ToSchema)]
+#[schema(as = Took)]
 pub struct Latency {
     /// Responses since the broker's start.
     pub count: u64,
@@ -166,7 +173,8 @@ pub struct Latency {
 }
 
 /// A topic, with sums over its partitions.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[schema(as = TopicCensus)]
 pub struct TopicReport {
     pub name: Arc<str>,
     /// Whether it is internal.
@@ -184,7 +192,9 @@ pub struct TopicReport {
     pub bytes: Option<u64>,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize)]
+/// The leader, the replicas and the offsets of a partition.
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[schema(as = PartitionCensus)]
 pub struct PartitionReport {
     pub topic: Arc<str>,
     pub partition: i32,
@@ -194,6 +204,7 @@ pub struct PartitionReport {
     pub leader: Option<i32>,
     /// Rises with each new leader.
     pub leader_epoch: i32,
+    /// The in-sync replicas.
     pub isr: Vec<i32>,
     /// Whether it has fewer in-sync replicas than replicas; replicas that a reassignment adds do not count.
     pub under_replicated: bool,
@@ -207,7 +218,9 @@ pub struct PartitionReport {
     pub replicas: Vec<ReplicaReport>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+/// The log of a partition on one broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = ReplicaCensus)]
 pub struct ReplicaReport {
     pub broker: i32,
     /// The log end offset.
@@ -219,7 +232,8 @@ pub struct ReplicaReport {
 }
 
 /// A consumer group.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, ToSchema)]
+#[schema(as = GroupCensus)]
 pub struct GroupReport {
     pub name: Arc<str>,
     /// Kafka's name of its state: `Stable`, `Empty`, `PreparingRebalance`; `NoCoordinator` while it has no coordinator.
@@ -235,7 +249,8 @@ pub struct GroupReport {
 }
 
 /// A member of a group.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = MemberCensus)]
 pub struct MemberReport {
     pub id: Arc<str>,
     /// Its client id.
@@ -247,7 +262,8 @@ pub struct MemberReport {
 }
 
 /// A group's committed offset in a partition.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = OffsetCensus)]
 pub struct OffsetReport {
     pub topic: Arc<str>,
     pub partition: i32,
@@ -260,7 +276,7 @@ pub struct OffsetReport {
 }
 
 /// How many records of a topic were acknowledged to its producers, and how many of them are lost.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
 pub struct TopicLedger {
     pub topic: String,
     /// Records that were acknowledged.
@@ -274,10 +290,12 @@ pub struct TopicLedger {
 }
 
 /// Lost records.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[schema(as = LostStretch)]
 pub struct LostRange {
     pub partition: i32,
     pub first_offset: i64,
+    /// The offset of the last lost record, inclusive.
     pub last_offset: i64,
 }
 
@@ -325,7 +343,7 @@ impl ClusterReport {
         };
         let topic = |partitions: &[PartitionReport]| TopicReport {
             name: Arc::clone(&partitions[0].topic),
-            internal: PartitionName::all_of_topic(&partitions[0].topic).is_internal(),
+            internal: is_internal(&partitions[0].topic),
             partitions: count(partitions, |_| true),
             replicas: partitions
                 .iter()

@@ -8,10 +8,14 @@
 pub mod client_counters;
 pub mod cluster_api;
 pub mod command_history;
+pub mod event_buffer;
 pub mod ledger;
 pub mod lesson_model;
 pub mod messages;
+mod meter;
 pub mod observation;
+mod once;
+mod partition_name;
 pub mod pipelines;
 pub mod rules;
 pub mod view;

@@ -6,17 +6,16 @@
 //! Not here: how applications are found (`pipelines`), and the display.
 
 use super::PartitionSeverity;
-use crate::observation::client_traffic::LocalProcess;
-use crate::pipelines::ApplicationKind;
 use kafkarium_command::predicate::TopicAccess;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::telemetry::ClientMetrics;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
+use utoipa::ToSchema;
 
 /// What clients read and write, over the last minute.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
 pub struct Pipelines {
     /// The applications that write or read, by name.
     pub applications: Vec<Application>,
@@ -27,7 +26,7 @@ pub struct Pipelines {
 }
 
 /// An application: clients that belong together.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
 pub struct Application {
     /// The name of its group, of its framework or of its client.
     pub name: Arc<str>,
@@ -56,11 +55,81 @@ pub struct Application {
     pub throttle_ms: u64,
     /// The metrics that its clients report, the worst of each.
     #[serde(skip_serializing_if = "ClientMetrics::is_empty")]
+    #[schema(value_type = ClientMetricsSchema)]
     pub measured: ClientMetrics,
 }
 
+// The schema of `ClientMetrics`. A derive in `protocol` would delay the build of every layer.
+/// What the clients of an application measure of themselves (KIP-714), the worst of them.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "only the schema is used")]
+#[schema(as = Measured)]
+struct ClientMetricsSchema {
+    /// The mean time that a producer waits for a response, in microseconds.
+    #[schema(required = false)]
+    request_latency_us: u64,
+    /// The mean time that a record waits in a producer before it is sent, in microseconds.
+    #[schema(required = false)]
+    queue_time_us: u64,
+    /// The records that a producer sent again since its last report.
+    #[schema(required = false)]
+    retries: u64,
+    /// The longest time between two polls of a consumer, in microseconds.
+    #[schema(required = false)]
+    between_polls_us: u64,
+    /// The part of its time that a consumer waits for records, in millionths.
+    #[schema(required = false)]
+    idle_ratio: u64,
+    /// The mean time that a consumer waits for the response to a commit, in microseconds.
+    #[schema(required = false)]
+    commit_latency_us: u64,
+}
+
+/// The framework of an application.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = Kind)]
+pub enum ApplicationKind {
+    /// None: plain clients.
+    #[default]
+    Clients,
+    /// Kafka Streams.
+    Streams,
+    /// A connector of Kafka Connect.
+    Connect,
+    /// Spark's Structured Streaming.
+    Spark,
+    Flink,
+    /// A load or reader that a command of kafkarium started.
+    Load,
+}
+
+impl ApplicationKind {
+    /// Its name for people; empty for plain clients.
+    pub fn label(self) -> &'static str {
+        match self {
+            ApplicationKind::Clients => "",
+            ApplicationKind::Streams => "Kafka Streams",
+            ApplicationKind::Connect => "Kafka Connect",
+            ApplicationKind::Spark => "Spark",
+            ApplicationKind::Flink => "Flink",
+            ApplicationKind::Load => "kafkarium",
+        }
+    }
+}
+
+/// A process on the brokers' machine.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[schema(as = Process)]
+pub struct LocalProcess {
+    pub pid: u32,
+    /// The program, or the script that an interpreter runs.
+    pub name: Arc<str>,
+}
+
 /// The traffic between an application and a topic.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
+#[schema(as = Edge)]
 pub struct PipelineEdge {
     pub topic: Arc<str>,
     /// Records a second; `None` if they are not counted.
@@ -79,7 +148,8 @@ pub struct PipelineEdge {
 }
 
 /// A topic between applications.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, ToSchema)]
+#[schema(as = PipedTopic)]
 pub struct PipelineTopic {
     pub name: Arc<str>,
     pub partitions: usize,
@@ -94,11 +164,12 @@ pub struct PipelineTopic {
 }
 
 /// An application that reads fewer records than are written.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
 pub struct Bottleneck {
     pub application: Arc<str>,
     /// The topic that it lags behind in.
     pub topic: Arc<str>,
+    /// The lag in records.
     pub waits: u64,
     /// Records a second that it reads.
     pub takes_per_s: u64,
