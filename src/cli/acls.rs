@@ -5,7 +5,7 @@
 //!
 //! Not here: the requests (`kafkarium_admin::acls`).
 
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::remote_args::RemoteArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use kafkarium_admin::acls;
@@ -70,8 +70,7 @@ impl AclsArgs {
     /// Shows what is removed, and asks.
     fn confirm_removal(&self, change: &AclChange) -> CliResult {
         self.cluster.check_writable()?;
-        let failed = |reason: String| CliError::new(ExitStatus::Failed, reason);
-        let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(failed)?;
+        let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(CliError::failed)?;
         if matching.is_empty() {
             // The command itself reports it.
             return Ok(());
@@ -82,6 +81,6 @@ impl AclsArgs {
         out.flush()?;
         let mut answer = String::new();
         io::stdin().lock().read_line(&mut answer)?;
-        if answer.trim() == "yes" { Ok(()) } else { Err(failed("nothing was removed".to_owned())) }
+        if answer.trim() == "yes" { Ok(()) } else { Err(CliError::failed("nothing was removed")) }
     }
 }

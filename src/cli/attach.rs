@@ -91,7 +91,7 @@ fn attach_with(
 ) -> Result<AttachedCluster, CliError> {
     let name = name.or(cluster.name()).unwrap_or_default().to_owned();
     let options = AttachOptions { access, name, budget, may_change };
-    AttachedCluster::open(options).map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))
+    AttachedCluster::open(options).map_err(CliError::internal)
 }
 
 impl AttachArgs {
@@ -100,7 +100,7 @@ impl AttachArgs {
         let Some(usual) = self.cluster.default_servers().filter(|_| !is_line_output) else {
             return Ok(self.cluster.clone());
         };
-        let clusters = ClustersFile::open().map_err(|reason| CliError::new(ExitStatus::Config, reason))?;
+        let clusters = ClustersFile::open().map_err(CliError::config)?;
         let chosen = choose::choose_cluster(&clusters, usual, &mut stdin().lock(), &mut escape::stderr())?;
         Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_name(&name)))
     }
@@ -109,7 +109,7 @@ impl AttachArgs {
     fn cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
         let Some(which) = &self.which else { return self.choose_cluster(is_line_output) };
         if let Some(other) = self.cluster.explicit_servers().or(self.cluster.name()) {
-            return Err(CliError::new(ExitStatus::Usage, format!("{which} or {other}: which cluster is it?")));
+            return Err(CliError::usage(format!("{which} or {other}: which cluster is it?")));
         }
         ConnectionArgs::from_name_or_address(which, self.cluster.command_config(), self.cluster.is_insecure())
     }

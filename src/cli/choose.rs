@@ -31,7 +31,7 @@ pub fn choose_cluster(
         write!(output, "Number or name: ").and_then(|()| output.flush()).map_err(failed)?;
         let mut line = String::new();
         if input.read_line(&mut line).map_err(failed)? == 0 {
-            return Err(CliError::new(ExitStatus::Usage, "no cluster was chosen"));
+            return Err(CliError::usage("no cluster was chosen"));
         }
         let input_line = line.trim();
         if let Some(name) = names.iter().find(|name| *name == input_line) {

@@ -62,7 +62,7 @@ struct TestArgs {
 }
 
 fn load_clusters() -> Result<clusters::ClustersFile, CliError> {
-    clusters::ClustersFile::open().map_err(|reason| CliError::new(ExitStatus::Config, reason))
+    clusters::ClustersFile::open().map_err(CliError::config)
 }
 
 fn save(clusters: &clusters::ClustersFile) -> CliResult {
@@ -94,7 +94,7 @@ impl ClustersArgs {
             ClustersSubcommand::Remove { name } => {
                 let mut clusters = load_clusters()?;
                 if !clusters.remove(name) {
-                    return Err(CliError::new(ExitStatus::Failed, format!("no cluster is named {name}")));
+                    return Err(CliError::failed(format!("no cluster is named {name}")));
                 }
                 save(&clusters)
             }
@@ -129,7 +129,7 @@ impl ClustersArgs {
             Some(name) => test.cluster.with_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
         };
-        let findings = probe::run(&access).map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))?;
+        let findings = probe::run(&access).map_err(CliError::internal)?;
         let mut broker = None;
         for finding in &findings {
             match self.output {
@@ -168,12 +168,11 @@ fn absolute_value(key: &str, value: &str) -> String {
 
 impl AddArgs {
     fn run(&self) -> CliResult {
-        let wrong = |reason: String| CliError::new(ExitStatus::Usage, reason);
         let mut clusters = load_clusters()?;
         let mut pairs: Vec<(String, String)> = Vec::new();
         if let Some(path) = self.cluster.command_config() {
             // The name can be used in another folder.
-            let missing = |error| CliError::new(ExitStatus::NoInput, format!("{}: {error}", path.display()));
+            let missing = |error| CliError::at_path(ExitStatus::NoInput, path, error);
             let path = std::fs::canonicalize(path).map_err(missing)?;
             pairs.push(("config".to_owned(), path.display().to_string()));
         }
@@ -186,10 +185,10 @@ impl AddArgs {
         pairs
             .extend(self.set.iter().map(|setting| (setting.key.clone(), absolute_value(&setting.key, &setting.value))));
         if pairs.is_empty() {
-            return Err(wrong("the address is missing: use -b HOST:PORT or --command-config FILE".to_owned()));
+            return Err(CliError::usage("the address is missing: use -b HOST:PORT or --command-config FILE"));
         }
-        clusters.add(&self.name, &pairs, self.read_only.then_some(true)).map_err(wrong)?;
-        let settings = clusters.settings(&self.name).map_err(wrong)?;
+        clusters.add(&self.name, &pairs, self.read_only.then_some(true)).map_err(CliError::usage)?;
+        let settings = clusters.settings(&self.name).map_err(CliError::usage)?;
         save(&clusters)?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         // A variable may be set later, and a file written: the entry stays.

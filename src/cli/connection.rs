@@ -107,7 +107,7 @@ impl ConnectionArgs {
                 "{target} is a name in clusters.toml, which says how that cluster is reached: with {} write HOST:PORT",
                 path.display()
             );
-            return Err(CliError::new(ExitStatus::Usage, reason));
+            return Err(CliError::usage(reason));
         }
         let cluster = (!is_explicit).then(|| target.to_owned());
         let options = RawConnectionArgs {
@@ -176,16 +176,15 @@ impl ConnectionArgs {
             return Ok(resolved);
         }
         let RawConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
-        let wrong = |reason: String| CliError::new(ExitStatus::Config, reason);
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
-                let settings = ClustersFile::open().map_err(wrong)?.settings(name);
-                (settings.map_err(|reason| CliError::new(ExitStatus::Usage, reason))?, ExitStatus::Config)
+                let settings = ClustersFile::open().map_err(CliError::config)?.settings(name);
+                (settings.map_err(CliError::usage)?, ExitStatus::Config)
             }
             (None, Some(path)) if !path.exists() => {
                 return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
             }
-            (None, Some(path)) => (ClientProperties::read(path).map_err(wrong)?, ExitStatus::Config),
+            (None, Some(path)) => (ClientProperties::read(path).map_err(CliError::config)?, ExitStatus::Config),
             (None, None) => (ClientProperties::none(), ExitStatus::Usage),
         };
         let overrides = ConnectOptions {
@@ -208,8 +207,7 @@ impl ConnectionArgs {
 
     /// A transport to the cluster. Nothing is sent yet.
     pub fn transport(&self) -> Result<TcpTransport, CliError> {
-        TcpTransport::open(self.connection_config()?)
-            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))
+        TcpTransport::open(self.connection_config()?).map_err(CliError::internal)
     }
 
     /// The same, but it waits until a dead broker is replaced, and prints that it waits.
@@ -277,7 +275,7 @@ impl ConnectionArgs {
             let response =
                 remote.send(RequestTarget::Any, request).map_err(|reason| self.unreachable_error(&remote, &reason))?;
             let Response::Metadata(response) = response else {
-                return Err(CliError::new(ExitStatus::Failed, "the answer to Metadata is of another kind"));
+                return Err(CliError::failed("the answer to Metadata is of another kind"));
             };
             let error = response.topics.first().map_or(0, |topic| topic.error_code);
             match ErrorCode::from_code(error) {
@@ -285,9 +283,9 @@ impl ConnectionArgs {
                 // The topic is being created: this error means that it is not known yet.
                 ErrorCode::UnknownTopicOrPartition if create && remote.wait(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {
-                    return Err(CliError::new(ExitStatus::Failed, format!("there is no topic {topic}")));
+                    return Err(CliError::failed(format!("there is no topic {topic}")));
                 }
-                error => return Err(CliError::new(ExitStatus::Failed, format!("{topic}: {error}"))),
+                error => return Err(CliError::failed(format!("{topic}: {error}"))),
             }
         }
     }
@@ -295,13 +293,13 @@ impl ConnectionArgs {
     /// Fails unless the cluster knows a request that changes nothing.
     pub fn check_supported(&self, request: Request) -> Result<(), CliError> {
         let response = self.transport()?.send(RequestTarget::Any, request);
-        response.map(drop).map_err(|reason| CliError::new(ExitStatus::Failed, reason))
+        response.map(drop).map_err(CliError::failed)
     }
 
     /// The failure to reach it.
     fn unreachable_error(&self, remote: &TcpTransport, reason: &str) -> CliError {
         if remote.is_auth_failed() {
-            return CliError::new(ExitStatus::Failed, reason);
+            return CliError::failed(reason);
         }
         let servers = self.resolved.get().map(|resolved| resolved.access.bootstrap_servers()).unwrap_or_default();
         CliError::new(ExitStatus::Unreachable, format!("no broker answers at {servers}: {reason}"))

@@ -1,7 +1,7 @@
 //! The options of every command that opens the console: theme, characters, animations, mouse.
 
 use super::buffered_output::BufferedOutput;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::input::DecodingReader;
 use clap::Args;
 use kafkarium_cluster::player::with_outputs;
@@ -84,7 +84,7 @@ impl ConsoleArgs {
         };
         let has_failed = ended.map_err(CliError::from)?;
         // The failure was reported already.
-        if has_failed && !is_interactive { Err(CliError::new(ExitStatus::Failed, "")) } else { Ok(()) }
+        if has_failed && !is_interactive { Err(CliError::failed("")) } else { Ok(()) }
     }
 }
 

@@ -7,7 +7,8 @@
 //! Not here: the consumer and the group member (`client`), and the output format (`records`).
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
+use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::records::{RecordField, to_json, to_text};
 use super::schemas::SchemaArgs;
@@ -16,6 +17,7 @@ use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::net::ClientDriver;
 use kafkarium_admin::rights::AccessRight;
+use kafkarium_admin::wall_ms;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::MemberEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
@@ -26,7 +28,7 @@ use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_text::escape;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
 use std::io::{self, BufWriter, IsTerminal, Write};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 /// How long one poll may wait.
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
@@ -67,8 +69,7 @@ pub fn start_position(from: StartPosition) -> StartOffset {
         StartPosition::Last(records) => StartOffset::BeforeEnd(i64::from(records)),
         StartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
         StartPosition::Ago(ago) => {
-            let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            StartOffset::Timestamp(i64::try_from(since.saturating_sub(ago).as_millis()).unwrap_or(i64::MAX))
+            StartOffset::Timestamp(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
         }
     }
 }
@@ -142,7 +143,7 @@ impl ConsumeArgs {
     }
 
     fn read_all(&self) -> CliResult {
-        self.wanted.validate().map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
+        self.wanted.validate().map_err(CliError::usage)?;
         if self.wanted.membership.group.is_some() {
             // A member changes what the others of its group get.
             self.cluster.check_writable()?;
@@ -159,10 +160,7 @@ impl ConsumeArgs {
             }
             _ => {}
         }
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))?;
+        let runtime = new_runtime().map_err(CliError::internal)?;
         runtime.block_on(self.read())
     }
 
@@ -244,7 +242,7 @@ impl ConsumeArgs {
             driver.client.mark_processed();
             self.print_group_events(driver.client.take_events());
             if let Some(reason) = driver.client.take_errors().into_iter().next() {
-                return Err(CliError::new(ExitStatus::Failed, reason));
+                return Err(CliError::failed(reason));
             }
             if !driver.client.has_empty_assignment() {
                 last_assigned = Instant::now();

@@ -53,7 +53,7 @@ impl CtlArgs {
             io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
                 CliError::new(ExitStatus::Unreachable, format!("no kafkarium answers at {}", path.display()))
             }
-            _ => CliError::new(ExitStatus::Unreachable, format!("{}: {error}", path.display())),
+            _ => CliError::at_path(ExitStatus::Unreachable, &path, error),
         })
     }
 
@@ -100,7 +100,7 @@ impl CtlArgs {
             )),
             _ => {
                 let list = running.iter().map(|path| format!("\n  --socket {}", path.display())).collect::<String>();
-                Err(CliError::new(ExitStatus::Usage, format!("several kafkariums run, choose one:{list}")))
+                Err(CliError::usage(format!("several kafkariums run, choose one:{list}")))
             }
         }
     }

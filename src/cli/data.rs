@@ -83,13 +83,13 @@ fn reset(data_dir: &DataDir, yes: bool) -> CliResult {
     let what = format!("everything in {} ({})", data_dir.folder().display(), bytesize::ByteSize(size.0));
     if !yes {
         if !io::stdin().is_terminal() {
-            return Err(CliError::new(ExitStatus::Usage, format!("this deletes {what}: confirm with --yes")));
+            return Err(CliError::usage(format!("this deletes {what}: confirm with --yes")));
         }
         write!(escape::stderr(), "Delete {what}? Type yes: ")?;
         let mut answer = String::new();
         io::stdin().lock().read_line(&mut answer)?;
         if answer.trim() != "yes" {
-            return Err(CliError::new(ExitStatus::Failed, "nothing was deleted"));
+            return Err(CliError::failed("nothing was deleted"));
         }
     }
     data_dir.reset()?;
@@ -103,8 +103,7 @@ fn compact(data_dir: &DataDir) -> CliResult {
         .filter(|(path, _)| path.extension().is_some_and(|end| end == "redb"));
     let (mut before, mut after, mut count) = (0, 0, 0_u32);
     for (path, bytes) in databases {
-        let failed =
-            |error: &dyn std::fmt::Display| CliError::new(ExitStatus::Io, format!("{}: {error}", path.display()));
+        let failed = |error: &dyn std::fmt::Display| CliError::at_path(ExitStatus::Io, &path, error);
         let mut database = redb::Database::open(&path).map_err(|error| failed(&error))?;
         database.compact().map_err(|error| failed(&error))?;
         drop(database);

@@ -6,7 +6,9 @@
 //! Not here: which error has which code.
 
 use kafkarium_command::Reply;
+use std::fmt::Display;
 use std::io;
+use std::path::Path;
 use std::process::ExitCode;
 
 /// How the process ends.
@@ -85,6 +87,31 @@ impl CliError {
     /// A failure with its reason.
     pub fn new(exit: ExitStatus, reason: impl Into<String>) -> CliError {
         CliError { exit, reason: reason.into() }
+    }
+
+    /// The command has failed.
+    pub fn failed(reason: impl Display) -> CliError {
+        CliError::new(ExitStatus::Failed, reason.to_string())
+    }
+
+    /// The command line is wrong.
+    pub fn usage(reason: impl Display) -> CliError {
+        CliError::new(ExitStatus::Usage, reason.to_string())
+    }
+
+    /// A setting cannot be used.
+    pub fn config(reason: impl Display) -> CliError {
+        CliError::new(ExitStatus::Config, reason.to_string())
+    }
+
+    /// An error in kafkarium itself, or the operating system refuses a thread.
+    pub fn internal(reason: impl Display) -> CliError {
+        CliError::new(ExitStatus::Internal, reason.to_string())
+    }
+
+    /// A failure that concerns a file: `PATH: REASON`.
+    pub fn at_path(exit: ExitStatus, path: &Path, reason: impl Display) -> CliError {
+        CliError::new(exit, format!("{}: {reason}", path.display()))
     }
 }
 

@@ -6,7 +6,7 @@
 //! Not here: the requests (`kafkarium_admin::groups`) and the file (`offsets_file`).
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::offsets_file;
 use super::output::{self, OutputFormat};
@@ -139,10 +139,9 @@ impl GroupArgs {
     }
 
     fn export(&self, name: &str, mut formulas: Formulas) -> CliResult {
-        let failed = |reason: String| CliError::new(ExitStatus::Failed, reason);
-        let found = offsets::committed_offsets(name, &mut self.cluster.connect()?).map_err(failed)?;
+        let found = offsets::committed_offsets(name, &mut self.cluster.connect()?).map_err(CliError::failed)?;
         if found.is_empty() {
-            return Err(failed(format!("{name} has committed no offsets")));
+            return Err(CliError::failed(format!("{name} has committed no offsets")));
         }
         match self.output {
             OutputFormat::Text => {

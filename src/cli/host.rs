@@ -5,7 +5,7 @@
 //!
 //! Not here: starting the cluster.
 
-use super::exit::{CliError, ExitStatus};
+use super::exit::CliError;
 use super::http::{HttpArgs, RegistryArgs};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::listeners;
@@ -179,12 +179,11 @@ impl HostArgs {
             speed: self.speed,
             demo_load,
         };
-        let usage = |reason| CliError::new(ExitStatus::Usage, reason);
-        let mut options = listeners::apply_listener_configs(options).map_err(usage)?;
+        let mut options = listeners::apply_listener_configs(options).map_err(CliError::usage)?;
         if self.plaintext_loopback {
-            options.keep_plaintext_on_loopback().map_err(usage)?;
+            options.keep_plaintext_on_loopback().map_err(CliError::usage)?;
         }
-        options.validate().map_err(usage)?;
+        options.validate().map_err(CliError::usage)?;
         Ok(options)
     }
 }
@@ -192,6 +191,7 @@ impl HostArgs {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::exit::ExitStatus;
     use clap::Parser;
 
     #[derive(Parser)]

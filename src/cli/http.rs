@@ -96,7 +96,7 @@ fn check_token_required(address: SocketAddr, token: Option<&Secret>) -> Result<(
         return Ok(());
     }
     let reason = format!("other machines reach {address}: give a --http-token, or listen on 127.0.0.1");
-    Err(CliError::new(ExitStatus::Usage, reason))
+    Err(CliError::usage(reason))
 }
 
 /// A warning if a token is short enough to be guessed.
@@ -197,7 +197,7 @@ impl BoundListener {
         }
         let https = cluster.and_then(LiveCluster::https_config);
         let reason = "https:// needs a certificate, which a cluster with --secure has";
-        https.map(Some).ok_or_else(|| CliError::new(ExitStatus::Usage, reason))
+        https.map(Some).ok_or_else(|| CliError::usage(reason))
     }
 
     /// Serves a cluster's schemas there.
@@ -211,7 +211,7 @@ impl BoundListener {
         let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
         let authorization = self.token.as_ref().map(RegistryConfig::bearer_auth);
         let access = RegistryConfig { url: server.url(), authorization, trusted };
-        cluster.use_schema_registry(access).map_err(|reason| CliError::new(ExitStatus::Internal, reason))?;
+        cluster.use_schema_registry(access).map_err(CliError::internal)?;
         Ok(server)
     }
 }

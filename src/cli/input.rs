@@ -17,7 +17,7 @@ use std::path::Path;
 pub fn open(path: &Path) -> Result<File, CliError> {
     File::open(path).map_err(|error| {
         let exit = if error.kind() == io::ErrorKind::NotFound { ExitStatus::NoInput } else { ExitStatus::Io };
-        CliError::new(exit, format!("{}: {error}", path.display()))
+        CliError::at_path(exit, path, error)
     })
 }
 
@@ -39,7 +39,7 @@ impl TextFile {
     pub fn read(path: &Path) -> Result<TextFile, CliError> {
         let mut input = DecodingReader::new(open(path)?);
         let mut bytes = Vec::new();
-        let failed = |exit, reason: String| CliError::new(exit, format!("{}: {reason}", path.display()));
+        let failed = |exit, reason: String| CliError::at_path(exit, path, reason);
         input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
         TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
     }

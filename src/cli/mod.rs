@@ -58,7 +58,9 @@ use kafkarium_command::{ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand
 use kafkarium_text::escape;
 use remote_args::RemoteArgs;
 use std::ffi::OsString;
+use std::io;
 use std::process::ExitCode;
+use tokio::runtime::Runtime;
 
 const ABOUT: &str = "A Kafka cluster that you can break: real brokers in one program, shown live in the terminal";
 
@@ -177,6 +179,11 @@ impl CliCommand {
             CliCommand::Man(manual) => manual.run(),
         }
     }
+}
+
+/// A runtime on the calling thread, for the clients of a command.
+fn new_runtime() -> io::Result<Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()
 }
 
 fn exit_codes() -> String {

@@ -6,7 +6,7 @@
 //! Not here: where partitions go, and the next step (`kafkarium_admin::reassignment`).
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::output::{self, OutputFormat};
 use clap::Args;
 use kafkarium_admin::Transport;
@@ -112,9 +112,9 @@ pub(super) fn await_moves(mut mover: Reassigner, transport: &mut dyn Transport) 
         match &mover.outcome {
             Some(ReassignmentOutcome::Done) => return Ok(()),
             Some(ReassignmentOutcome::Cancelled) => {
-                return Err(CliError::new(ExitStatus::Failed, "the moves were called off"));
+                return Err(CliError::failed("the moves were called off"));
             }
-            Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::new(ExitStatus::Failed, reason.clone())),
+            Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
             None if mover.waits_for_others() => {
                 output::print_notice(
                     "others move partitions still: `reassign list` removes throttles once they have ended",

@@ -75,7 +75,7 @@ pub fn check_all_found(results: &[MutantSearch]) -> CliResult {
     if missed.is_empty() {
         return Ok(());
     }
-    Err(CliError::new(ExitStatus::Failed, format!("{} mutants were not found: {}", missed.len(), missed.join(", "))))
+    Err(CliError::failed(format!("{} mutants were not found: {}", missed.len(), missed.join(", "))))
 }
 
 fn print_result(result: &MutantSearch, began: Instant) -> CliResult {

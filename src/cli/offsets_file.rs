@@ -27,7 +27,7 @@ type Offsets = BTreeMap<TopicPartition, i64>;
 pub fn read(path: &Path, group: &str) -> Result<Offsets, CliError> {
     let input: Box<dyn Read> =
         if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(input::open(path)?) };
-    parse(input, group).map_err(|reason| CliError::new(ExitStatus::Failed, format!("{}: {reason}", path.display())))
+    parse(input, group).map_err(|reason| CliError::at_path(ExitStatus::Failed, path, reason))
 }
 
 /// The meaning of a column.

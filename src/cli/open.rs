@@ -31,7 +31,7 @@ fn read_recording(path: &Path) -> Result<Recording, CliError> {
             RecordingError::Io(_) => ExitStatus::Io,
             _ => ExitStatus::Failed,
         };
-        CliError::new(exit, format!("{}: {error}", path.display()))
+        CliError::at_path(exit, path, error)
     };
     File::open(path).map_err(RecordingError::Io).and_then(Recording::read).map_err(to_error)
 }

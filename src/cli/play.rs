@@ -106,11 +106,11 @@ impl PlayArgs {
         let is_over_at_once = self.check || self.update || (self.console.is_plain() && !self.live);
         if self.http.is_enabled() && is_over_at_once {
             let reason = "--http answers while a lesson is read: in the console, or with --live";
-            return Err(CliError::new(ExitStatus::Usage, reason));
+            return Err(CliError::usage(reason));
         }
         if self.registry.is_enabled() && (!self.live || is_over_at_once) {
             let reason = "--schema-registry is for your own clients, while a lesson is read with --live";
-            return Err(CliError::new(ExitStatus::Usage, reason));
+            return Err(CliError::usage(reason));
         }
         Ok(())
     }
@@ -120,10 +120,7 @@ impl PlayArgs {
             return Ok(LessonCluster { host: Box::new(SimHost::from_lesson(lesson)), cluster: None });
         }
         if lesson.plan.is_some() {
-            return Err(CliError::new(
-                ExitStatus::Usage,
-                format!("{}: the run of a seed is only simulated", lesson.file),
-            ));
+            return Err(CliError::usage(format!("{}: the run of a seed is only simulated", lesson.file)));
         }
         let options = ClusterOptions {
             brokers: lesson.brokers,
@@ -140,10 +137,10 @@ impl PlayArgs {
         let cluster =
             LiveCluster::start(options, data).map_err(|error| CliError::new(ExitStatus::Io, error.to_string()))?;
         let hosted = LessonCluster { host: Box::new(LiveHost::new(cluster.clone())), cluster: Some(cluster.clone()) };
-        cluster.wait_ready(READY_TIMEOUT).map_err(|error| CliError::new(ExitStatus::Failed, error.to_string()))?;
+        cluster.wait_ready(READY_TIMEOUT).map_err(CliError::failed)?;
         if lesson.is_secure {
             let ready = cluster.create_users().and_then(|()| cluster.set_workload_user("app"));
-            ready.map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
+            ready.map_err(CliError::failed)?;
         }
         Ok(hosted)
     }
@@ -162,7 +159,7 @@ impl PlayArgs {
         let host = if self.live { "on real sockets" } else { "in the simulator" };
         let took = began.elapsed().as_secs_f64();
         output::print_text(&format!("demos {host}: {passed} hold, {failed} do not, {took:.1} s"))?;
-        if failed > 0 { Err(CliError::new(ExitStatus::Failed, "")) } else { Ok(()) }
+        if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
     /// Checks every lesson that can run on an attached cluster.
@@ -191,8 +188,7 @@ impl PlayArgs {
             };
             let verdict = check_lesson(lesson, &mut host);
             // Whatever it came to, the cluster is left as it was found.
-            host.clean_up()
-                .map_err(|left| CliError::new(ExitStatus::Failed, format!("the cluster is not as it was: {left}")))?;
+            host.clean_up().map_err(|left| CliError::failed(format!("the cluster is not as it was: {left}")))?;
             match verdict? {
                 true => passed += 1,
                 false => failed += 1,
@@ -202,7 +198,7 @@ impl PlayArgs {
         output::print_text(&format!(
             "demos on that cluster: {passed} hold, {failed} do not, {skipped} cannot be played, {took:.1} s"
         ))?;
-        if failed > 0 { Err(CliError::new(ExitStatus::Failed, "")) } else { Ok(()) }
+        if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
     /// Shows a demo as a lesson in the console.
@@ -262,7 +258,7 @@ impl PlayArgs {
                     next.title, next.teaches, next.name
                 ))
             }),
-            Some(mismatch) => Err(CliError::new(ExitStatus::Failed, mismatch.to_string())),
+            Some(mismatch) => Err(CliError::failed(mismatch)),
         }
     }
 }
@@ -329,7 +325,7 @@ fn find_lesson(name: &str) -> Result<Lesson, CliError> {
         return parse_builtin(now)
             .ok_or_else(|| CliError::new(ExitStatus::NoInput, format!("there is no lesson `{now}`")));
     }
-    player::parse_lesson(name, &page.text).map_err(|mistake| CliError::new(ExitStatus::Usage, mistake.to_string()))
+    player::parse_lesson(name, &page.text).map_err(CliError::usage)
 }
 
 /// Whether a file has the old name of a lesson, and no lesson but a link to the new one.
@@ -346,7 +342,7 @@ fn update_outputs(lesson: Lesson) -> CliResult {
     let mut host = SimHost::from_lesson(&lesson);
     let mut player = LessonPlayer::updating(Arc::new(lesson));
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
-        return Err(CliError::new(ExitStatus::Failed, mismatch.to_string()));
+        return Err(CliError::failed(mismatch));
     }
     let after = player.updated_source();
     if before == after {

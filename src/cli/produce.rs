@@ -8,6 +8,7 @@
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
+use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::records::{InputFormat, RecordParser, SchemaEncoders, expand_template};
 use super::schemas::SchemaArgs;
@@ -19,6 +20,7 @@ use clap::{Args, ValueEnum};
 use kafkarium_admin::net::ClientDriver;
 use kafkarium_admin::rights::AccessRight;
 use kafkarium_admin::topic_copy;
+use kafkarium_admin::wall_ms;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_command::values::{ByteSize, Rate, Setting, parse_duration, unescape};
 use kafkarium_command::{Acks, parse_acks};
@@ -30,7 +32,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read};
 use std::path::PathBuf;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
 /// The most records in flight.
@@ -190,12 +192,6 @@ fn parse_separator(text: &str) -> Result<u8, String> {
     }
 }
 
-/// Wall time, in milliseconds since 1970.
-pub(super) fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
-}
-
 fn record_size(record: &ProducerRecord) -> usize {
     record.key.as_ref().map_or(0, Bytes::len) + record.value.as_ref().map_or(0, Bytes::len)
 }
@@ -215,10 +211,7 @@ impl ProduceArgs {
         let writers = self.writers()?;
         self.cluster.ensure_topic(&self.topic, true)?;
         let parser = self.record_parser(writers, self.bytes_max()?);
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))?;
+        let runtime = new_runtime().map_err(CliError::internal)?;
         let source = self.open_source(file, parser)?;
         let outcome = runtime.block_on(self.write(source));
         // A thread that still waits for a line would keep an orderly end waiting.
@@ -243,16 +236,14 @@ impl ProduceArgs {
             return Ok(SchemaEncoders::default());
         }
         let lexicon = self.schemas.schema_cache(&self.cluster)?.ok_or_else(|| {
-            CliError::new(
-                ExitStatus::Usage,
+            CliError::usage(
                 "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry",
             )
         })?;
         let writer = |subject: &Option<String>| subject.as_ref().map(|subject| lexicon.serializer(subject)).transpose();
-        let failed = |reason| CliError::new(ExitStatus::Failed, reason);
         Ok(SchemaEncoders {
-            key: writer(&self.key_schema).map_err(failed)?,
-            value: writer(&self.schema).map_err(failed)?,
+            key: writer(&self.key_schema).map_err(CliError::failed)?,
+            value: writer(&self.schema).map_err(CliError::failed)?,
         })
     }
 
@@ -290,7 +281,7 @@ impl ProduceArgs {
             ("--object", self.object && !is_csv, "CSV"),
         ];
         match idle.iter().find(|(_, is_idle, _)| *is_idle) {
-            Some((option, _, of)) => Err(CliError::new(ExitStatus::Usage, format!("{option} is for {of}"))),
+            Some((option, _, of)) => Err(CliError::usage(format!("{option} is for {of}"))),
             None => Ok(()),
         }
     }
@@ -317,7 +308,7 @@ impl ProduceArgs {
         std::thread::Builder::new()
             .name("input".to_owned())
             .spawn(move || read_records(input::DecodingReader::new(input), &parser, &send))
-            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))?;
+            .map_err(CliError::internal)?;
         Ok(RecordInput::Lines(receive))
     }
 
@@ -339,10 +330,10 @@ impl ProduceArgs {
             key: self.key.as_deref().map(|key| expand_template(key, number)),
             value: (!self.tombstone).then_some(value),
             headers: self.headers(),
-            timestamp_ms: now_ms(),
+            timestamp_ms: wall_ms(),
         };
         let written = parser.encoders.encode(&mut record).and_then(|()| parser.check_size(&record));
-        written.map_err(|reason| CliError::new(ExitStatus::Failed, format!("record {number}: {reason}")))?;
+        written.map_err(|reason| CliError::failed(format!("record {number}: {reason}")))?;
         Ok(record)
     }
 
@@ -520,20 +511,14 @@ impl ProduceArgs {
         ended?;
         let unknown = stats.sent - stats.written - stats.failed;
         if unknown > 0 {
-            return Err(CliError::new(
-                ExitStatus::Failed,
-                format!("{unknown} records were not acknowledged when it was interrupted"),
-            ));
+            return Err(CliError::failed(format!("{unknown} records were not acknowledged when it was interrupted")));
         }
         if stats.failed == 0 {
             return Ok(());
         }
         let reason = stats.first_failure.as_deref().unwrap_or("unknown");
         let connection = connection.map(|reason| format!(" (last: {reason})")).unwrap_or_default();
-        Err(CliError::new(
-            ExitStatus::Failed,
-            format!("{} records failed; the first: {reason}{connection}", stats.failed),
-        ))
+        Err(CliError::failed(format!("{} records failed; the first: {reason}{connection}", stats.failed)))
     }
 }
 
@@ -564,8 +549,7 @@ fn read_records(input: impl Read, parser: &RecordParser, send: &RecordSender) {
     let read = match parser.format {
         InputFormat::Csv => {
             let take = |record| send.blocking_send(Ok(record)).is_ok();
-            csv_input::read_records(input, parser, now_ms, take)
-                .map_err(|reason| CliError::new(ExitStatus::Failed, reason))
+            csv_input::read_records(input, parser, wall_ms, take).map_err(CliError::failed)
         }
         InputFormat::Text | InputFormat::Json => read_lines(input, parser, send),
     };
@@ -580,7 +564,7 @@ fn read_lines(input: impl Read, parser: &RecordParser, send: &RecordSender) -> C
     let (mut line, mut record, mut early) = (Vec::new(), 0, 0_u64);
     for number in 1_u64.. {
         line.clear();
-        let wrong = |reason| CliError::new(ExitStatus::Failed, format!("line {number}: {reason}"));
+        let wrong = |reason| CliError::failed(format!("line {number}: {reason}"));
         let read = input.by_ref().take(LINE_BYTES_MAX + 1).read_until(b'\n', &mut line);
         if read.map_err(|error| CliError::new(ExitStatus::Io, format!("line {number}: {error}")))? == 0 {
             break;
@@ -594,7 +578,7 @@ fn read_lines(input: impl Read, parser: &RecordParser, send: &RecordSender) -> C
         if parser.format == InputFormat::Json && line.trim_ascii().is_empty() {
             continue;
         }
-        let next = parser.parse_line(line, record, now_ms()).map_err(wrong)?;
+        let next = parser.parse_line(line, record, wall_ms()).map_err(wrong)?;
         record += 1;
         if is_in_seconds(next.timestamp_ms) {
             early += 1;

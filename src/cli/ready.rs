@@ -61,7 +61,7 @@ impl ReadyFile {
     }
 
     fn io_error(&self, error: &io::Error) -> CliError {
-        CliError::new(ExitStatus::Io, format!("{}: {error}", self.path.display()))
+        CliError::at_path(ExitStatus::Io, &self.path, error)
     }
 }
 

@@ -6,7 +6,7 @@
 //! Not here: the simulated cluster and its time (`kafkarium_cluster::sim`).
 
 use super::console::ConsoleArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::http::BoundListener;
 use super::output;
 use super::serve::bind_control;
@@ -69,10 +69,7 @@ impl ReplayArgs {
         };
         let mut stage = InteractiveSim::paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
         if self.at == ReplayStart::Violation && !stage.show_violation() {
-            return Err(CliError::new(
-                ExitStatus::Failed,
-                format!("every rule holds in the run of seed {}", options.seed),
-            ));
+            return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
         }
         run_sim_console(
             stage,
@@ -112,9 +109,8 @@ pub(super) fn run_sim_console(
     };
     match panic_slot.message() {
         None => result,
-        Some(panic) => Err(CliError::new(
-            ExitStatus::Failed,
-            format!("the simulated run panicked: {panic}\nit runs again with: {again}"),
-        )),
+        Some(panic) => {
+            Err(CliError::failed(format!("the simulated run panicked: {panic}\nit runs again with: {again}")))
+        }
     }
 }

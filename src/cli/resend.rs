@@ -6,14 +6,15 @@
 //! Not here: the headers (`client::dead_letter`) and sending (`cluster::workload::transfer`).
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
+use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::produce::now_ms;
 use super::signals::shutdown_flag;
 use clap::Args;
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::groups::topic_lock::{TopicLock, TopicLockError};
 use kafkarium_admin::topic_copy::{self, OffsetSpec};
+use kafkarium_admin::wall_ms;
 use kafkarium_client::dead_letter::ProcessedOffsets;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
@@ -65,26 +66,22 @@ pub struct ResendArgs {
     output: OutputFormat,
 }
 
-fn failed_error(reason: String) -> CliError {
-    CliError::new(ExitStatus::Failed, reason)
-}
-
 impl ResendArgs {
     /// Sends what there is now.
     pub fn run(&self) -> CliResult {
-        let query = record_filter::parse(self.condition.as_deref().unwrap_or_default(), now_ms(), 0);
-        let query = query.map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
+        let query = record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
+        let query = query.map_err(CliError::usage)?;
         if !self.dry_run {
             self.cluster.check_writable()?;
         }
-        let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?).map_err(failed_error)?.topics;
+        let topics = topic_copy::describe_cluster(&mut self.cluster.connect()?).map_err(CliError::failed)?.topics;
         for name in [Some(&self.topic), self.to.as_ref()].into_iter().flatten() {
             if !topics.contains_key(name) {
-                return Err(failed_error(format!("there is no topic {name}")));
+                return Err(CliError::failed(format!("there is no topic {name}")));
             }
         }
         if self.to.as_ref() == Some(&self.topic) {
-            return Err(CliError::new(ExitStatus::Usage, format!("they are in {} already", self.topic)));
+            return Err(CliError::usage(format!("they are in {} already", self.topic)));
         }
         let partitions = |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
         let options = ResendOptions {
@@ -113,19 +110,19 @@ impl ResendArgs {
     fn partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartition>, CliError> {
         let names = [self.topic.clone()];
         let list_offsets =
-            |which| topic_copy::list_offsets(&names, which, &mut self.cluster.transport()?).map_err(failed_error);
+            |which| topic_copy::list_offsets(&names, which, &mut self.cluster.transport()?).map_err(CliError::failed);
         let (starts, ends) = (list_offsets(OffsetSpec::Earliest)?, list_offsets(OffsetSpec::LastStable)?);
         let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
         let notes = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.transport()?)
-            .map_err(failed_error)?;
-        let notes = notes.ok_or_else(|| failed_error(format!("{}: a transaction is under way", self.group)))?;
+            .map_err(CliError::failed)?;
+        let notes = notes.ok_or_else(|| CliError::failed(format!("{}: a transaction is under way", self.group)))?;
         let lane = |(at, start): (TopicPartition, i64)| {
             let known = notes.get(&at).map_or_else(
                 || Some(ProcessedOffsets::default()),
                 |(offset, note)| ProcessedOffsets::new(*offset, note),
             );
             let mut done = known.ok_or_else(|| {
-                failed_error(format!(
+                CliError::failed(format!(
                     "{} keeps something else beside its offsets: --group names another one",
                     self.group
                 ))
@@ -145,9 +142,9 @@ impl ResendArgs {
             OffsetSpec::Earliest,
             &mut self.cluster.transport()?,
         );
-        let partitions: Vec<TopicPartition> = starts.map_err(failed_error)?.into_keys().collect();
+        let partitions: Vec<TopicPartition> = starts.map_err(CliError::failed)?.into_keys().collect();
         TopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(|error| {
-            failed_error(match error {
+            CliError::failed(match error {
                 TopicLockError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
                 TopicLockError::Other(reason) => reason,
             })
@@ -155,9 +152,8 @@ impl ResendArgs {
     }
 
     fn send(&self, options: &ResendOptions, by_topic: &mut BTreeMap<String, u64>) -> Result<ResendStats, CliError> {
-        let internal = |error: std::io::Error| CliError::new(ExitStatus::Internal, error.to_string());
-        let is_ending = shutdown_flag().map_err(internal)?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(internal)?;
+        let is_ending = shutdown_flag().map_err(CliError::internal)?;
+        let runtime = new_runtime().map_err(CliError::internal)?;
         let mut closed = None;
         let mut on_sent = |sent: &ResentRecord| {
             *by_topic.entry(sent.to.topic.clone()).or_default() += 1;
@@ -182,21 +178,21 @@ impl ResendArgs {
                 // An earlier process may still have a transaction open.
                 let mut remote = self.cluster.transport()?;
                 topic_copy::fence_producers(&[&options.transactional_id], TRANSACTION_TIMEOUT_MS, &mut remote)
-                    .map_err(failed_error)?;
+                    .map_err(CliError::failed)?;
             }
             let lanes = self.partition_states()?;
             match runtime.block_on(resend::run(options, claim.as_ref(), lanes, &mut stats, &is_ending, &mut on_sent)) {
                 TransferOutcome::Done => break,
                 TransferOutcome::Interrupted => {
                     let message = "interrupted: the same command sends the others".to_owned();
-                    return Err(closed.take().unwrap_or_else(|| failed_error(message)));
+                    return Err(closed.take().unwrap_or_else(|| CliError::failed(message)));
                 }
                 TransferOutcome::Replaced => {
-                    return Err(failed_error("another process has started to send them".to_owned()));
+                    return Err(CliError::failed("another process has started to send them"));
                 }
-                TransferOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => return Err(failed_error(reason)),
+                TransferOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => return Err(CliError::failed(reason)),
                 TransferOutcome::Aborted(_) => stats.without_origin = None,
-                TransferOutcome::Failed(reason) => return Err(failed_error(reason)),
+                TransferOutcome::Failed(reason) => return Err(CliError::failed(reason)),
             }
         }
         Ok(stats)
@@ -217,7 +213,7 @@ impl ResendArgs {
             Some((first, count)) => {
                 let (left, them) =
                     if *count == 1 { ("1 record is", "it") } else { (&*format!("{count} records are"), "them") };
-                Err(failed_error(format!("{left} left: {first}; --to TOPIC sends {them}")))
+                Err(CliError::failed(format!("{left} left: {first}; --to TOPIC sends {them}")))
             }
         }
     }

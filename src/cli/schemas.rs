@@ -3,7 +3,7 @@
 //! Not here: encoding and decoding (`kafkarium_schemas::cache`), and the registry of a hosted cluster (`http`).
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, ExitStatus};
+use super::exit::CliError;
 use clap::Args;
 use kafkarium_admin::net::config::{ConnectionConfig, RegistryConfig};
 use kafkarium_schemas::cache::SchemaCache;
@@ -28,7 +28,7 @@ impl SchemaArgs {
     pub fn connection_config(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
         let mut access = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
-            let named = RegistryConfig::from_url(url).map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
+            let named = RegistryConfig::from_url(url).map_err(CliError::usage)?;
             let known = access.registry.as_ref().and_then(|known| known.as_ref().ok());
             // The login in an entry is for the registry in that entry.
             let is_known = known.is_some_and(|known| known.url == named.url && named.authorization.is_none());
@@ -37,7 +37,7 @@ impl SchemaArgs {
             }
         }
         match access.registry {
-            Some(Err(reason)) => Err(CliError::new(ExitStatus::Config, reason)),
+            Some(Err(reason)) => Err(CliError::config(reason)),
             _ => Ok(access),
         }
     }
@@ -47,7 +47,6 @@ impl SchemaArgs {
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
     pub fn schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
-        SchemaCache::for_cluster(&self.connection_config(cluster)?)
-            .map_err(|reason| CliError::new(ExitStatus::Config, reason))
+        SchemaCache::for_cluster(&self.connection_config(cluster)?).map_err(CliError::config)
     }
 }

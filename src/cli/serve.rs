@@ -111,7 +111,7 @@ pub fn start_cluster(args: &HostArgs, options: ClusterOptions) -> Result<HostedC
 /// # Errors
 /// If there can be no socket, or another process has it.
 pub fn bind_control(socket: &Path, executor: Arc<dyn CommandExecutor>) -> Result<ControlServer, CliError> {
-    let failed = |error| CliError::new(ExitStatus::Io, format!("{}: {error}", socket.display()));
+    let failed = |error| CliError::at_path(ExitStatus::Io, socket, error);
     ControlServer::bind(socket, executor).map_err(failed)
 }
 
@@ -129,7 +129,7 @@ fn start_error(error: StartError) -> CliError {
         StartError::Listen { error: cause, .. } if cause.kind() == std::io::ErrorKind::AddrInUse => {
             CliError::new(ExitStatus::PortInUse, error.to_string())
         }
-        StartError::Setting { .. } | StartError::Settings(_) => CliError::new(ExitStatus::Usage, error.to_string()),
+        StartError::Setting { .. } | StartError::Settings(_) => CliError::usage(error),
         _ => CliError::new(ExitStatus::Io, error.to_string()),
     }
 }
@@ -154,7 +154,7 @@ impl ServeArgs {
             return ready_event;
         }
         cluster.wait_for_leaders();
-        cluster.create_users().map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
+        cluster.create_users().map_err(CliError::failed)?;
         cluster.restore_preferred_leaders();
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
         for (name, url) in [("http", hosted.http()), ("schema_registry", hosted.registry())] {
@@ -206,7 +206,7 @@ fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, is_ending: &At
                 return Ok(());
             }
             Err(error) if error.is_final || Instant::now() >= until => {
-                return Err(CliError::new(ExitStatus::Failed, format!("the brokers did not become ready: {error}")));
+                return Err(CliError::failed(format!("the brokers did not become ready: {error}")));
             }
             Err(_) if !is_ending.load(Ordering::Acquire) => {}
             _ => return Ok(()),

@@ -5,6 +5,7 @@
 //!
 //! Not here: the clean stop itself.
 
+use super::new_runtime;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +22,7 @@ const DUPLICATE_WINDOW: Duration = Duration::from_millis(300);
 pub fn shutdown_flag() -> io::Result<Arc<AtomicBool>> {
     let is_ending = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&is_ending);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = new_runtime()?;
     let context = runtime.enter();
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;

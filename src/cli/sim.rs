@@ -92,7 +92,7 @@ impl SimArgs {
             None => Ok(()),
             Some((seed, rule)) => {
                 self.save_seed(*seed, Some(rule))?;
-                Err(CliError { exit: ExitStatus::Failed, reason: String::new() })
+                Err(CliError::failed(""))
             }
         }
     }
@@ -105,7 +105,7 @@ impl SimArgs {
     fn search_mutant(&self, mutant: Mutant, seeds: &std::ops::Range<u64>) -> CliResult {
         if self.twice || self.hashes {
             let reason = "--twice and --hashes are for seeds that are named: add --seed";
-            return Err(CliError::new(ExitStatus::Usage, reason));
+            return Err(CliError::usage(reason));
         }
         let results = mutant_search::run(&[mutant], self.options(0), seeds, 1)?;
         if let Some((seed, rule)) = results.iter().find_map(|result| result.found) {
@@ -133,7 +133,7 @@ impl SimArgs {
         let (path, flags) = (path.display(), self.world.to_flags());
         output::print_text(&format!("look at it: kafkarium replay --plan {path}{flags} --at violation"))?;
         self.save_plan(file, Some(failure.violation.rule))?;
-        Err(CliError::new(ExitStatus::Failed, format!("{path}: {} is broken", failure.violation.rule)))
+        Err(CliError::failed(format!("{path}: {} is broken", failure.violation.rule)))
     }
 
     /// Shrinks the plan of a run if that was asked for, and writes it where it was asked for.
@@ -150,7 +150,7 @@ impl SimArgs {
             output::print_text(&(message + &file.to_text()))?;
         }
         let write = |path: &Path, text: String| {
-            fs::write(path, text).map_err(|error| CliError::new(ExitStatus::Io, format!("{}: {error}", path.display())))
+            fs::write(path, text).map_err(|error| CliError::at_path(ExitStatus::Io, path, error))
         };
         if let Some(path) = &self.emit_plan {
             write(path, file.to_text())?;

@@ -44,7 +44,7 @@ impl StatusArgs {
         match health {
             ClusterHealth::Healthy => Ok(()),
             // The result was printed already.
-            ClusterHealth::Degraded => Err(CliError::new(ExitStatus::Failed, "")),
+            ClusterHealth::Degraded => Err(CliError::failed("")),
             ClusterHealth::Unreachable => Err(CliError::new(ExitStatus::Unreachable, reason)),
         }
     }

@@ -113,7 +113,7 @@ impl UpArgs {
         let must_announce = ready.is_some() || hosted.secured().is_some();
         if must_announce && is_ready {
             cluster.wait_for_leaders();
-            cluster.create_users().map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
+            cluster.create_users().map_err(CliError::failed)?;
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.addresses(), hosted.secured()))?;
         }
         cluster.restore_preferred_leaders();
@@ -151,7 +151,7 @@ impl UpArgs {
         first.extend((!self.empty).then_some(Command::Demo));
         for command in first {
             if let Reply::Failed { reason, .. } = stage.execute(command) {
-                return Err(CliError::new(ExitStatus::Usage, reason));
+                return Err(CliError::usage(reason));
             }
         }
         let racks = self.host.racks.as_ref().map(|racks| format!(" --racks {racks}")).unwrap_or_default();

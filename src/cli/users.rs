@@ -69,16 +69,16 @@ fn read_password(file: Option<&PathBuf>) -> Result<Secret, CliError> {
     match file {
         Some(path) => {
             let read = std::fs::read_to_string(path);
-            text = read.map_err(|error| CliError::new(ExitStatus::NoInput, format!("{}: {error}", path.display())))?;
+            text = read.map_err(|error| CliError::at_path(ExitStatus::NoInput, path, error))?;
         }
         None if std::io::stdin().is_terminal() => {
             let how = "the password is read from standard input or --password-file: `pass show app | kafkarium users add app`";
-            return Err(CliError::new(ExitStatus::Usage, how));
+            return Err(CliError::usage(how));
         }
         None => _ = std::io::stdin().read_to_string(&mut text)?,
     }
     match text.trim_end_matches(['\r', '\n']) {
-        "" => Err(CliError::new(ExitStatus::Usage, "the password is empty")),
+        "" => Err(CliError::usage("the password is empty")),
         text => Ok(Secret::from(text)),
     }
 }

@@ -74,8 +74,7 @@ impl WorldArgs {
 /// If there is no such file, or it is none.
 pub fn read_plan(path: &Path) -> Result<PlanFile, CliError> {
     let page = TextFile::read(path)?;
-    PlanFile::parse(&page.text)
-        .map_err(|reason| CliError::new(ExitStatus::Usage, format!("{}: {reason}", path.display())))
+    PlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
 fn parse_brokers(text: &str) -> Result<i32, String> {

@@ -7,7 +7,7 @@
 //! written.
 
 use super::CopyArgs;
-use super::plan::{CopyPlan, PlannedTopic, failed_error};
+use super::plan::{CopyPlan, PlannedTopic};
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::output;
@@ -80,14 +80,14 @@ pub fn check_gaps(
     let names: BTreeSet<String> = partitions.keys().map(|at| at.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
     let firsts =
-        topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.transport()?).map_err(failed_error)?;
-    let ends =
-        topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.transport()?).map_err(failed_error)?;
+        topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.transport()?).map_err(CliError::failed)?;
+    let ends = topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.transport()?)
+        .map_err(CliError::failed)?;
     let (mut deleted, mut is_recreated) = (Vec::new(), false);
     for (at, partition) in partitions.iter_mut() {
         let (next, first) = (partition.progress.next, firsts.get(at).copied().unwrap_or(0));
         if let Some(end) = ends.get(at).filter(|end| next > **end) {
-            let source = topic_copy::describe_cluster(&mut from.transport()?).map_err(failed_error)?;
+            let source = topic_copy::describe_cluster(&mut from.transport()?).map_err(CliError::failed)?;
             if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source) {
                 output::print_notice(&format!(
                     "{at}: the original has lost its records from {end} on, which were copied."
@@ -109,7 +109,7 @@ pub fn check_gaps(
     }
     let message = format!("the original has deleted records that were not copied: {}", deleted.join("; "));
     if !allows_gaps {
-        return Err(failed_error(format!("{message}. --allow-gaps continues after them")));
+        return Err(CliError::failed(format!("{message}. --allow-gaps continues after them")));
     }
     output::print_notice(&format!("Records are missing in the copy: {message}."));
     Ok(is_recreated)
@@ -121,7 +121,7 @@ pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partitions).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
         match kafkarium_admin::run(&command, &mut target.transport()?) {
-            Some(Reply::Failed { reason, .. }) => return Err(failed_error(reason)),
+            Some(Reply::Failed { reason, .. }) => return Err(CliError::failed(reason)),
             _ => {
                 output::print_notice(&format!("{} has {} partitions now, as the original.", topic.to, topic.partitions))
             }

@@ -6,7 +6,7 @@
 //! Not here: which offset corresponds to which (`client::copying`), and the commit (`admin::groups`).
 
 use super::patterns::NamePattern;
-use super::plan::{CopyPlan, failed_error};
+use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use kafkarium_admin::groups::offsets;
@@ -39,11 +39,11 @@ pub fn fetch_group_offsets(
         return Ok(OffsetsByGroup::new());
     }
     let remote = || if retries { from.retrying_transport() } else { from.transport() };
-    let names = offsets::list_groups(&mut remote()?).map_err(failed_error)?;
+    let names = offsets::list_groups(&mut remote()?).map_err(CliError::failed)?;
     if let Some(name) =
         patterns.iter().filter_map(NamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
     {
-        return Err(failed_error(format!("there is no group {name}")));
+        return Err(CliError::failed(format!("there is no group {name}")));
     }
     let selected: Vec<String> =
         names.into_iter().filter(|name| patterns.iter().any(|pattern| pattern.matches(name))).collect();
@@ -52,7 +52,7 @@ pub fn fetch_group_offsets(
         // A connection tries again for a while, and no longer.
         let mut remote = remote()?;
         for name in names {
-            let mut found = offsets::committed_offsets(name, &mut remote).map_err(failed_error)?;
+            let mut found = offsets::committed_offsets(name, &mut remote).map_err(CliError::failed)?;
             found.retain(|at, _| plan.offset_ranges.contains_key(at));
             if !found.is_empty() {
                 groups.insert(name.clone(), found);

@@ -4,7 +4,7 @@
 //!
 //! Not here: the lock itself (`admin::groups::claim`).
 
-use super::plan::{CopyPlan, failed_error};
+use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
@@ -34,7 +34,7 @@ impl CopyLock {
     /// If another one is at work on some of them.
     pub fn acquire(plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
         let claim = TopicLock::acquire(to.connection_config()?, &plan.name, &plan.targets()).map_err(|error| {
-            failed_error(match error {
+            CliError::failed(match error {
                 TopicLockError::HeldByOthers => {
                     let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
                     format!(
@@ -52,7 +52,7 @@ impl CopyLock {
         // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
         let names = [plan.producer.as_str(), plan.name.as_str()];
         let producer = topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.retrying_transport()?)
-            .map_err(failed_error)?;
+            .map_err(CliError::failed)?;
         Ok(CopyLock { claim, producer: producer.to_owned() })
     }
 
@@ -71,7 +71,7 @@ pub fn stored_progress(plan: &CopyPlan, to: &ConnectionArgs) -> Result<OffsetsAn
     loop {
         if let Some(progress) =
             offsets::fetch_stable_offsets(&plan.name, &plan.targets(), &mut to.retrying_transport()?)
-                .map_err(failed_error)?
+                .map_err(CliError::failed)?
         {
             return Ok(progress);
         }

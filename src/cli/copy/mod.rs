@@ -14,15 +14,16 @@ mod progress;
 mod rights;
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
+use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::produce::now_ms;
 use super::signals::shutdown_flag;
 use changes::{SourceChanges, SourceWatcher};
 use clap::Args;
 use groups::{OffsetSync, OffsetSyncGuard, OffsetsByGroup};
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy;
+use kafkarium_admin::wall_ms;
 use kafkarium_client::copying::{Copier, CopyProgress as Copied, PartitionCopy};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
@@ -32,7 +33,7 @@ use kafkarium_workload::transfer::TransferOutcome;
 use kafkarium_workload::transfer::copy::{self, CopyOptions, CopyStatus};
 use lock::{CopyLock, stored_progress};
 use patterns::{NamePattern, RenameRule};
-use plan::{CopyPlan, PlannedTopic, failed_error};
+use plan::{CopyPlan, PlannedTopic};
 use progress::CopyProgressLine;
 pub(super) use progress::format_eta;
 use serde_json::{Value, json};
@@ -143,8 +144,7 @@ impl CopyArgs {
 
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
-        let query =
-            record_filter::parse(text, now_ms(), 0).map_err(|reason| CliError::new(ExitStatus::Usage, reason))?;
+        let query = record_filter::parse(text, wall_ms(), 0).map_err(CliError::usage)?;
         let clusters = CopyClusters {
             from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
             to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,
@@ -167,7 +167,7 @@ impl CopyArgs {
         let (lanes, end) = self.copy_with_offset_sync(&plan, &query, &groups, &clusters, lock)?;
         self.print_summary(&plan, &lanes)?;
         if end == TransferOutcome::Interrupted && !self.follow {
-            return Err(failed_error("interrupted before the end: run the same command again to resume".to_owned()));
+            return Err(CliError::failed("interrupted before the end: run the same command again to resume"));
         }
         // While it followed they have gone on.
         let groups =
@@ -223,7 +223,7 @@ impl CopyArgs {
         let mut progress = plan.progress(&stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
         let settings =
-            topic_copy::visible_settings(&names, &mut clusters.to.retrying_transport()?).map_err(failed_error)?;
+            topic_copy::visible_settings(&names, &mut clusters.to.retrying_transport()?).map_err(CliError::failed)?;
         let lane = |(from, to, topic): (&TopicPartition, TopicPartition, &PlannedTopic)| {
             let mut marks: Vec<i64> = groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
             marks.sort();
@@ -282,10 +282,9 @@ impl CopyArgs {
             transactional_id: String::new(),
             query: query.clone(),
         };
-        let internal = |error: std::io::Error| CliError::new(ExitStatus::Internal, error.to_string());
-        let is_ending = shutdown_flag().map_err(internal)?;
+        let is_ending = shutdown_flag().map_err(CliError::internal)?;
         let _watch = SourceWatcher::start(self, plan, &clusters.from, &is_ending)?;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(internal)?;
+        let runtime = new_runtime().map_err(CliError::internal)?;
         let starts: BTreeMap<TopicPartition, i64> =
             plan.partitions().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
         let start = |lane: &PartitionCopy| starts.get(&lane.to).copied().unwrap_or(0);
@@ -371,7 +370,7 @@ impl CopyArgs {
                 Reply::Done { text, .. } => output::print_text(&format!("\n{name}\n{text}"))?,
                 Reply::Failed { reason, .. } => {
                     output::print_notice(&reason);
-                    error.get_or_insert_with(|| failed_error("not every group has its place".to_owned()));
+                    error.get_or_insert_with(|| CliError::failed("not every group has its place"));
                 }
             }
         }
@@ -381,7 +380,7 @@ impl CopyArgs {
 
 /// The failure of a copy that has started.
 fn resumable_error(reason: &str) -> CliError {
-    failed_error(format!("{reason}\nRun the same command again to resume the copy."))
+    CliError::failed(format!("{reason}\nRun the same command again to resume the copy."))
 }
 
 fn offset_sum(copying: &Copier) -> i64 {
@@ -396,7 +395,7 @@ fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
         let replicas = i16::try_from(topic.replicas).unwrap_or(i16::MAX);
         let left_out =
             topic_copy::create_topic(&topic.to, partitions, replicas, &topic.settings.overrides, &mut to.transport()?);
-        let left_out = left_out.map_err(failed_error)?;
+        let left_out = left_out.map_err(CliError::failed)?;
         if !left_out.is_empty() {
             let settings: Vec<String> = left_out.iter().map(ToString::to_string).collect();
             output::print_notice(&format!("{} is made without {}.", topic.to, settings.join(", ")));
@@ -419,5 +418,5 @@ fn store_start_offsets(
         return Ok(());
     }
     offsets::commit_as_member(&plan.name, &notes, || lock.claim.membership(), &mut to.retrying_transport()?)
-        .map_err(failed_error)
+        .map_err(CliError::failed)
 }

@@ -6,10 +6,10 @@ use super::CopyArgs;
 use super::changes::SourceChanges;
 use super::patterns::NamePattern;
 use crate::cli::connection::ConnectionArgs;
-use crate::cli::exit::{CliError, ExitStatus};
+use crate::cli::exit::CliError;
 use crate::cli::output;
-use crate::cli::produce::now_ms;
 use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicSettings};
+use kafkarium_admin::wall_ms;
 use kafkarium_client::copying::CopyProgress;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::values::StartPosition;
@@ -52,23 +52,14 @@ pub struct CopyPlan {
     pub producer: String,
 }
 
-/// An error with the exit code for a failed command.
-pub fn failed_error(reason: String) -> CliError {
-    CliError::new(ExitStatus::Failed, reason)
-}
-
-fn usage_error(reason: String) -> CliError {
-    CliError::new(ExitStatus::Usage, reason)
-}
-
 impl CopyPlan {
     /// Asks both clusters, and changes nothing.
     pub fn build(copy: &CopyArgs, from: &ConnectionArgs, to: &ConnectionArgs) -> Result<CopyPlan, CliError> {
         // This shows at once whether the cluster answers.
         from.connect()?;
         to.connect()?;
-        let source = topic_copy::describe_cluster(&mut from.retrying_transport()?).map_err(failed_error)?;
-        let target = topic_copy::describe_cluster(&mut to.retrying_transport()?).map_err(failed_error)?;
+        let source = topic_copy::describe_cluster(&mut from.retrying_transport()?).map_err(CliError::failed)?;
+        let target = topic_copy::describe_cluster(&mut to.retrying_transport()?).map_err(CliError::failed)?;
         let selected = select_topics(copy, &source)?;
         if copy.topics.is_empty() {
             output::print_notice(&format!("{}: all but the cluster's own.", pluralize(selected.len(), "topic")));
@@ -77,10 +68,12 @@ impl CopyPlan {
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
         let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
-        let mut settings = topic_copy::settings(&names(new), &mut from.retrying_transport()?).map_err(failed_error)?;
+        let mut settings =
+            topic_copy::settings(&names(new), &mut from.retrying_transport()?).map_err(CliError::failed)?;
         // An existing topic keeps its settings, so these are not needed.
-        settings
-            .extend(topic_copy::visible_settings(&names(old), &mut from.retrying_transport()?).map_err(failed_error)?);
+        settings.extend(
+            topic_copy::visible_settings(&names(old), &mut from.retrying_transport()?).map_err(CliError::failed)?,
+        );
         let mut topics = Vec::new();
         for (name, to) in pairs {
             let topic = &source.topics[&name];
@@ -88,7 +81,7 @@ impl CopyPlan {
             if let Some(found) = exists.filter(|found| found.leaders.len() < topic.leaders.len()) {
                 let (has, needs) = (found.leaders.len(), topic.leaders.len());
                 if !copy.changes.has_copied(&to) {
-                    return Err(failed_error(format!(
+                    return Err(CliError::failed(format!(
                         "{to} has {has} partitions there, and {name} has {needs}: --rename it, or give it more with `topics alter {to} --partitions {needs}`"
                     )));
                 }
@@ -161,9 +154,9 @@ impl CopyPlan {
             return Ok(());
         }
         let starts = topic_copy::list_offsets(&target, OffsetSpec::Earliest, &mut to.retrying_transport()?)
-            .map_err(failed_error)?;
+            .map_err(CliError::failed)?;
         let ends = topic_copy::list_offsets(&target, OffsetSpec::HighWatermark, &mut to.retrying_transport()?)
-            .map_err(failed_error)?;
+            .map_err(CliError::failed)?;
         let has_others = |(from, at, _): &(&TopicPartition, TopicPartition, &PlannedTopic)| {
             !progress[*from].1 && ends.get(at).copied().unwrap_or(0) > starts.get(at).copied().unwrap_or(0)
         };
@@ -174,7 +167,7 @@ impl CopyPlan {
             return Ok(());
         }
         let names = found.join(", ");
-        Err(failed_error(format!(
+        Err(CliError::failed(format!(
             "{names}: the target has other records. --append adds to them, --rename gives the copy another name"
         )))
     }
@@ -185,13 +178,13 @@ fn select_topics(copy: &CopyArgs, source: &ClusterInfo) -> Result<Vec<String>, C
     if let Some(name) =
         copy.topics.iter().filter_map(NamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
     {
-        return Err(failed_error(format!("there is no topic {name}")));
+        return Err(CliError::failed(format!("there is no topic {name}")));
     }
     let is_selected = |name: &str| copy.topics.is_empty() || copy.topics.iter().any(|pattern| pattern.matches(name));
     let found = source.topics.iter().filter(|(name, topic)| !topic.is_internal && is_selected(name));
     let found: Vec<String> = found.map(|(name, _)| name.clone()).collect();
     if found.is_empty() {
-        return Err(failed_error("there are no topics except internal ones".to_owned()));
+        return Err(CliError::failed("there are no topics except internal ones"));
     }
     Ok(found)
 }
@@ -203,17 +196,17 @@ fn target_names(copy: &CopyArgs, names: &[String], is_same_cluster: bool) -> Res
     for name in names {
         let to = copy.rename.iter().find_map(|rename| rename.apply(name)).unwrap_or_else(|| name.clone());
         if is_same_cluster && to == *name {
-            return Err(usage_error(format!(
+            return Err(CliError::usage(format!(
                 "source and target are the same cluster: give the copy another name with --rename {name}=NAME"
             )));
         }
         if let Some(other) = taken.insert(to.clone(), name) {
-            return Err(usage_error(format!("the copies of {other} and {name} would both be called {to}")));
+            return Err(CliError::usage(format!("the copies of {other} and {name} would both be called {to}")));
         }
         pairs.push((name.clone(), to));
     }
     if is_same_cluster && let Some((_, to)) = pairs.iter().find(|(_, to)| names.contains(to)) {
-        return Err(usage_error(format!("{to} would be a copy and copied: both are the same cluster")));
+        return Err(CliError::usage(format!("{to} would be a copy and copied: both are the same cluster")));
     }
     Ok(pairs)
 }
@@ -225,7 +218,7 @@ fn offset_ranges(
     from: &ConnectionArgs,
 ) -> Result<BTreeMap<TopicPartition, (i64, i64)>, CliError> {
     let list_offsets = |which: OffsetSpec| {
-        topic_copy::list_offsets(names, which, &mut from.retrying_transport()?).map_err(failed_error)
+        topic_copy::list_offsets(names, which, &mut from.retrying_transport()?).map_err(CliError::failed)
     };
     // In this order, so that what is written meanwhile is no open transaction.
     let (firsts, last_ends, ends) = (
@@ -244,7 +237,7 @@ fn offset_ranges(
     }
     let moment = |from: StartPosition| match from {
         StartPosition::Timestamp(at_ms) => Some(at_ms),
-        StartPosition::Ago(ago) => Some(now_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))),
+        StartPosition::Ago(ago) => Some(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))),
         _ => None,
     };
     let at = |from: StartPosition| moment(from).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose();

@@ -40,15 +40,14 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
             Some(at) => at,
             None => {
                 let page = fs::read_to_string(&path);
-                let page =
-                    page.map_err(|error| CliError::new(ExitStatus::Io, format!("{}: {error}", path.display())))?;
+                let page = page.map_err(|error| CliError::at_path(ExitStatus::Io, &path, error))?;
                 pages.push((path.clone(), page));
                 pages.len() - 1
             }
         };
         let filled = replace_part(&pages[at].1, part, &text()).ok_or_else(|| {
             let reason = format!("{} has no lines `{}` and `{}`", path.display(), begin_marker(part), end_marker(part));
-            CliError::new(ExitStatus::Failed, reason)
+            CliError::failed(reason)
         })?;
         pages[at].1 = filled;
     }

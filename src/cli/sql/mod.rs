@@ -10,7 +10,7 @@ mod print;
 mod progress;
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::input::DecodingReader;
 use super::output;
@@ -97,17 +97,16 @@ impl SqlArgs {
     /// Runs the statements.
     pub fn run(&self) -> CliResult {
         let sql = self.statements()?;
-        let internal = |error: io::Error| CliError::new(ExitStatus::Internal, error.to_string());
-        let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(internal)?));
+        let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(CliError::internal)?));
         let access = self.cluster.connection_config()?;
         let decoder = decoding::decoder_for(self.schemas.schema_cache(&self.cluster)?);
         let opened = SqlSession::open(access, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
-        let mut session = opened.map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
+        let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
         if self.follow {
             return self.run_follow(&mut session, &sql);
         }
-        let ticker = ProgressTicker::start(Arc::clone(&monitor)).map_err(internal)?;
+        let ticker = ProgressTicker::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
         let mut formulas = Formulas::new(self.exact_cells);
         let mut rows = self.row_sink(&ticker, &mut formulas);
         let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
@@ -150,22 +149,20 @@ impl SqlArgs {
 
     fn to_cli_error(&self, cause: QueryError) -> CliError {
         match cause {
-            QueryError::Query(reason) => CliError::new(ExitStatus::Failed, reason),
+            QueryError::Query(reason) => CliError::failed(reason),
             // The same text as in every other command.
             QueryError::Unreachable(reason) => {
-                self.cluster.connect().map_or_else(|failure| failure, |_| CliError::new(ExitStatus::Failed, reason))
+                self.cluster.connect().map_or_else(|failure| failure, |_| CliError::failed(reason))
             }
             // Rows that a chart cannot draw.
-            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                CliError::new(ExitStatus::Failed, error.to_string())
-            }
+            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => CliError::failed(error),
             QueryError::Output(error) => CliError::from(error),
         }
     }
 
     fn statements(&self) -> Result<String, CliError> {
         if let Some(name) = &self.saved {
-            return saved_queries::read(name).map_err(|reason| CliError::new(ExitStatus::Failed, reason));
+            return saved_queries::read(name).map_err(CliError::failed);
         }
         let sql = match &self.query {
             Some(query) if query != "-" => query.clone(),
@@ -173,7 +170,7 @@ impl SqlArgs {
             _ => io::read_to_string(DecodingReader::new(io::stdin()))?,
         };
         match sql.trim() {
-            "" => Err(CliError::new(ExitStatus::Usage, "no query: kafkarium sql \"select * from orders limit 10\"")),
+            "" => Err(CliError::usage("no query: kafkarium sql \"select * from orders limit 10\"")),
             _ => Ok(sql),
         }
     }
