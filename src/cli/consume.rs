@@ -10,9 +10,9 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
+use super::progress::{ProgressTimer, StallDetector, TERMINAL_INTERVAL, format_rate};
 use super::records::{RecordField, to_json, to_text};
 use super::schemas::SchemaArgs;
-use crate::cli::version::format_rate;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::net::ClientDriver;
@@ -34,8 +34,6 @@ use std::time::{Duration, Instant};
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// After this time without a record a message explains what the command waits for.
 const PROGRESS_DELAY: Duration = Duration::from_secs(2);
-/// After this time without a byte a message names the missing response.
-const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A member without partitions waits this long for some, unless it follows.
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -70,64 +68,6 @@ pub fn start_position(from: StartPosition) -> StartOffset {
         StartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
         StartPosition::Ago(ago) => {
             StartOffset::Timestamp(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
-        }
-    }
-}
-
-/// The progress line on standard error.
-struct ProgressLine {
-    began: Instant,
-    shown_at: Instant,
-    is_shown: bool,
-    last_record: Instant,
-    /// Bytes received so far, and since when there were no more.
-    received: (u64, Instant),
-    is_silent: bool,
-}
-
-impl ProgressLine {
-    fn new() -> ProgressLine {
-        let now = Instant::now();
-        ProgressLine {
-            began: now,
-            shown_at: now,
-            is_shown: false,
-            last_record: now,
-            received: (0, now),
-            is_silent: false,
-        }
-    }
-
-    /// Clears the progress line before other output.
-    fn clear_for_output(&mut self) {
-        if std::mem::take(&mut self.is_shown) {
-            escape::progress("");
-        }
-    }
-
-    fn update(&mut self, read: usize, driver: &ClientDriver<AnyConsumer>, command: &Wanted) {
-        let received = driver.received_bytes();
-        if received != self.received.0 {
-            self.received = (received, Instant::now());
-            self.is_silent = false;
-        } else if self.received.1.elapsed() > STALL_TIMEOUT && !self.is_silent {
-            self.is_silent = true;
-            self.clear_for_output();
-            let last = driver.client.stall_reason(command).or(driver.last_failure().map(str::to_owned));
-            let last = last.map(|reason| format!(" ({reason})")).unwrap_or_default();
-            output::print_notice(&format!(
-                "No broker has answered for {} s{last}; still asking.",
-                STALL_TIMEOUT.as_secs()
-            ));
-        }
-        // Over records on the same screen only while some are to come, and do not.
-        let is_waiting = self.last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
-        let may_show = !io::stdout().is_terminal() || is_waiting;
-        if io::stderr().is_terminal() && may_show && self.shown_at.elapsed() > Duration::from_secs(1) {
-            (self.shown_at, self.is_shown) = (Instant::now(), true);
-            let seconds = self.began.elapsed().as_secs_f64();
-            let (records_per_s, received) = (read as f64 / seconds, bytesize::ByteSize(received));
-            escape::progress(&format!("{read} records, {}; {received} received", format_rate(records_per_s)));
         }
     }
 }
@@ -220,7 +160,9 @@ impl ConsumeArgs {
         // Records after the end do not exist yet.
         let follows = *follow || *from == StartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-        let (mut progress, mut last_assigned) = (ProgressLine::new(), Instant::now());
+        let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
+        let mut progress = ProgressTimer::on_terminal(TERMINAL_INTERVAL);
+        let mut stall = StallDetector::new("No broker has answered");
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
         while *read < max_records {
@@ -231,8 +173,8 @@ impl ConsumeArgs {
             }
             let records = driver.client.take_records(max_records - *read);
             if !records.is_empty() {
-                progress.last_record = Instant::now();
-                progress.clear_for_output();
+                last_record = Instant::now();
+                output::clear_progress();
             }
             for record in records {
                 self.print_record(record, schemas, out)?;
@@ -250,9 +192,20 @@ impl ConsumeArgs {
             if !follows && (driver.client.is_at_end() || last_assigned.elapsed() > NO_ASSIGNMENT_TIMEOUT) {
                 break;
             }
-            progress.update(*read, driver, &self.wanted);
+            let received = driver.received_bytes();
+            stall.update(received, || {
+                driver.client.stall_reason(&self.wanted).or(driver.last_failure().map(str::to_owned))
+            });
+            // Over records on the same screen only while some are to come, and do not.
+            let is_waiting = last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
+            if !io::stdout().is_terminal() || is_waiting {
+                progress.update(|elapsed| {
+                    let rate = format_rate(*read as f64 / elapsed.as_secs_f64());
+                    format!("{read} records, {rate}; {} received", bytesize::ByteSize(received))
+                });
+            }
         }
-        progress.clear_for_output();
+        output::clear_progress();
         Ok(())
     }
 

@@ -32,6 +32,7 @@ pub mod output;
 mod play;
 pub mod ports;
 mod produce;
+mod progress;
 pub mod ready;
 mod records;
 mod remote_args;

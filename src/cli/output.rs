@@ -6,10 +6,15 @@
 //! Not here: the texts.
 
 use super::exit::{CliError, CliResult, ExitStatus};
+use indicatif::{ProgressBar, ProgressStyle};
 use kafkarium_command::Reply;
 use kafkarium_text::escape;
 use serde::Serialize;
-use std::io::Write;
+use std::io::{self, IsTerminal, Write};
+use std::sync::{Mutex, PoisonError};
+
+/// The progress line that the terminal shows. Any thread that prints a message clears it.
+static PROGRESS_LINE: Mutex<Option<ProgressBar>> = Mutex::new(None);
 
 /// In which form data are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -46,8 +51,27 @@ pub fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
     }
 }
 
-/// Prints a message to standard error.
+/// Prints a message to standard error, in place of the progress line.
 pub fn print_notice(message: &str) {
+    clear_progress();
     // Standard error may be closed.
     let _ = escape::stderr().write_all(format!("{message}\n").as_bytes());
+}
+
+/// Replaces the progress line if standard error is a terminal, and prints it as a message otherwise.
+pub fn print_progress(line: &str) {
+    if !io::stderr().is_terminal() {
+        return print_notice(line);
+    }
+    let style = || ProgressStyle::with_template("{msg}").expect("a valid template");
+    let mut shown = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner);
+    let bar = shown.get_or_insert_with(|| ProgressBar::no_length().with_style(style()));
+    bar.set_message(escape::controls(line.as_bytes()));
+}
+
+/// Removes the progress line, if a terminal shows one.
+pub fn clear_progress() {
+    if let Some(bar) = PROGRESS_LINE.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        bar.finish_and_clear();
+    }
 }

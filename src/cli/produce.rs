@@ -4,17 +4,20 @@
 //! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number of records in memory
 //! is bounded, however fast the input is. The exit code is 0 only if every record was acknowledged.
 //!
+//! The language's `produce` (`kafkarium_command::ProduceOptions`) has nine options of the same names. Their help texts,
+//! conflicts and order differ, so the two share only the parsers of values.
+//!
 //! Not here: the producer (`client::producer`) and the input format (`records`).
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
+use super::progress::{ProgressTimer, TERMINAL_INTERVAL, format_rate};
 use super::records::{InputFormat, RecordParser, SchemaEncoders, expand_template};
 use super::schemas::SchemaArgs;
 use super::window::SendWindow;
 use super::{csv_input, input};
-use crate::cli::version::format_rate;
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use kafkarium_admin::net::ClientDriver;
@@ -26,12 +29,11 @@ use kafkarium_command::values::{ByteSize, Rate, Setting, parse_duration, unescap
 use kafkarium_command::{Acks, parse_acks};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
-use kafkarium_text::escape;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal, Read};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
@@ -207,7 +209,7 @@ impl ProduceArgs {
         self.check()?;
         self.cluster.check_writable()?;
         // Before the cluster is asked for the topic, which makes it.
-        let file = self.file.as_deref().filter(|path| path.as_os_str() != "-").map(input::open).transpose()?;
+        let file = self.input_file().map(input::open).transpose()?;
         let writers = self.writers()?;
         self.cluster.ensure_topic(&self.topic, true)?;
         let parser = self.record_parser(writers, self.bytes_max()?);
@@ -217,6 +219,11 @@ impl ProduceArgs {
         // A thread that still waits for a line would keep an orderly end waiting.
         runtime.shutdown_background();
         outcome
+    }
+
+    /// The file of `--file`, unless that is standard input.
+    fn input_file(&self) -> Option<&Path> {
+        self.file.as_deref().filter(|path| path.as_os_str() != "-")
     }
 
     /// The largest batch that the topic accepts, if it is known and limits the size of a record: compression makes
@@ -248,6 +255,7 @@ impl ProduceArgs {
     }
 
     fn record_parser(&self, encoders: SchemaEncoders, bytes_max: Option<usize>) -> RecordParser {
+        let header = |header: &Setting| (header.key.clone(), Some(Bytes::from(header.value.clone())));
         RecordParser {
             encoders,
             bytes_max,
@@ -255,7 +263,7 @@ impl ProduceArgs {
             format: self.format,
             key_separator: self.key_separator.clone(),
             key: self.key.clone(),
-            headers: self.headers(),
+            headers: self.header.iter().map(header).collect(),
             partition: self.partition,
             null: self.null.clone(),
             separator: self.separator,
@@ -284,10 +292,6 @@ impl ProduceArgs {
             Some((option, _, of)) => Err(CliError::usage(format!("{option} is for {of}"))),
             None => Ok(()),
         }
-    }
-
-    fn headers(&self) -> Vec<(String, Option<Bytes>)> {
-        self.header.iter().map(|header| (header.key.clone(), Some(Bytes::from(header.value.clone())))).collect()
     }
 
     fn open_source(&self, file: Option<File>, parser: RecordParser) -> Result<RecordInput, CliError> {
@@ -324,14 +328,8 @@ impl ProduceArgs {
             }
             (None, None) => Bytes::from(format!("record {number}")),
         };
-        let mut record = ProducerRecord {
-            topic: self.topic.clone(),
-            partition: self.partition,
-            key: self.key.as_deref().map(|key| expand_template(key, number)),
-            value: (!self.tombstone).then_some(value),
-            headers: self.headers(),
-            timestamp_ms: wall_ms(),
-        };
+        let mut record = parser.default_record(number, wall_ms());
+        record.value = (!self.tombstone).then_some(value);
         let written = parser.encoders.encode(&mut record).and_then(|()| parser.check_size(&record));
         written.map_err(|reason| CliError::failed(format!("record {number}: {reason}")))?;
         Ok(record)
@@ -357,7 +355,10 @@ impl ProduceArgs {
     async fn write(&self, mut source: RecordInput) -> CliResult {
         let mut driver = ClientDriver::open(Producer::new(self.options()), self.cluster.connection_config()?);
         let mut stats = ProduceStats::default();
-        let (began, mut shown) = (Instant::now(), Instant::now());
+        let (began, mut progress) = (Instant::now(), ProgressTimer::on_terminal(TERMINAL_INTERVAL));
+        // The progress line would erase what a person types.
+        let is_typed =
+            matches!(source, RecordInput::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
         let mut next_at = tokio::time::Instant::now();
         let mut ended = None;
         let interrupted = tokio::signal::ctrl_c();
@@ -397,9 +398,11 @@ impl ProduceArgs {
                 let last_error = driver.client.last_error().map(|error| error.to_string());
                 self.report_stall(last_error.as_deref().or(driver.last_failure()));
             }
-            if shown.elapsed() > Duration::from_secs(1) && io::stderr().is_terminal() {
-                shown = Instant::now();
-                print_progress(&stats, began);
+            if !is_typed {
+                progress.update(|elapsed| {
+                    let rate = format_rate(stats.written as f64 / elapsed.as_secs_f64());
+                    format!("{} records ({}), {rate}", stats.written, bytesize::ByteSize(stats.written_bytes))
+                });
             }
         }
         if self.acks == Acks::None && leave_at.is_none() {
@@ -480,7 +483,6 @@ impl ProduceArgs {
     }
 
     fn report_stall(&self, cause: Option<&str>) {
-        escape::progress("");
         let cause = cause.map(|reason| format!(" ({reason})")).unwrap_or_default();
         let (waited, limit) = (STALL_TIMEOUT.as_secs(), humantime::format_duration(self.timeout));
         output::print_notice(&format!(
@@ -497,7 +499,6 @@ impl ProduceArgs {
     ) -> CliResult {
         let seconds = began.elapsed().as_secs_f64();
         let size = bytesize::ByteSize(stats.written_bytes);
-        escape::progress("");
         output::print_notice(&format!(
             "{} of {} records written to {} ({size}) in {seconds:.1} s",
             stats.written, stats.sent, self.topic
@@ -583,7 +584,6 @@ fn read_lines(input: impl Read, parser: &RecordParser, send: &RecordSender) -> C
         if is_in_seconds(next.timestamp_ms) {
             early += 1;
             if early == 1 {
-                escape::progress("");
                 let at = next.timestamp_ms;
                 output::print_notice(&format!(
                     "Line {number}: the timestamp {at} is in the first months of 1970, so retention deletes the record. If it is in seconds, \
@@ -604,13 +604,6 @@ fn read_lines(input: impl Read, parser: &RecordParser, send: &RecordSender) -> C
 /// Whether a time looks like seconds since 1970: as milliseconds it is in the first months of that year, as seconds between 2001 and 2286.
 fn is_in_seconds(timestamp_ms: i64) -> bool {
     (1_000_000_000..10_000_000_000).contains(&timestamp_ms)
-}
-
-fn print_progress(stats: &ProduceStats, began: Instant) {
-    let seconds = began.elapsed().as_secs_f64();
-    let rate = format_rate(stats.written as f64 / seconds);
-    let size = bytesize::ByteSize(stats.written_bytes);
-    escape::progress(&format!("{} records ({size}), {rate}", stats.written));
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! it.
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
+use crate::cli::progress::ProgressTimer;
 use crate::cli::world::{WorldArgs, read_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
@@ -10,11 +11,9 @@ use kafkarium_cluster::sim::run::plan_file::PlanFile;
 use kafkarium_cluster::sim::run::{self, RunReport, SimOptions, shrink};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_observer::ledger;
-use kafkarium_text::escape;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
-use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
@@ -285,55 +284,25 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
             });
         }
         drop(sender);
-        let mut progress = ProgressLine::new(count);
+        let mut progress = ProgressTimer::on_terminal(PROGRESS_INTERVAL);
         for (report, is_deterministic) in sort_by_seed(first, reports) {
             if args.hashes || args.log || !is_deterministic || report.failure.is_some() {
-                progress.clear();
+                output::clear_progress();
             }
             summary.add(args, &report, is_deterministic)?;
-            progress.update(summary.done, summary.failed.len());
+            progress.update(|elapsed| {
+                let (done, failed) = (summary.done, summary.failed.len());
+                let left = count.saturating_sub(done) * elapsed.as_secs() / done.max(1);
+                format!("{done} of {count} seeds, {failed} failed, about {left} s to go")
+            });
         }
-        progress.clear();
+        output::clear_progress();
         Ok::<(), CliError>(())
     })?;
     summary.failed.sort();
     summary.failed.dedup_by_key(|(seed, _)| *seed);
     output::print_text(&summary.to_text(began))?;
     Ok(summary)
-}
-
-/// The progress line on a terminal; nothing without one.
-struct ProgressLine {
-    seeds: u64,
-    began: Instant,
-    printed_at: Option<Instant>,
-    is_shown: bool,
-}
-
-impl ProgressLine {
-    fn new(seeds: u64) -> ProgressLine {
-        ProgressLine { seeds, began: Instant::now(), printed_at: None, is_shown: false }
-    }
-
-    /// So many are done.
-    fn update(&mut self, done: u64, failed: usize) {
-        if !io::stderr().is_terminal()
-            || self.printed_at.is_some_and(|printed_at| printed_at.elapsed() < PROGRESS_INTERVAL)
-        {
-            return;
-        }
-        let seconds = self.began.elapsed().as_secs();
-        let left = self.seeds.saturating_sub(done) * seconds / done.max(1);
-        escape::progress(&format!("{done} of {} seeds, {failed} failed, about {left} s to go", self.seeds));
-        (self.printed_at, self.is_shown) = (Some(Instant::now()), true);
-    }
-
-    /// Other lines come now.
-    fn clear(&mut self) {
-        if std::mem::take(&mut self.is_shown) {
-            escape::progress("");
-        }
-    }
 }
 
 /// Reports in the order of their seeds, whichever is done first.

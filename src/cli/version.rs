@@ -11,12 +11,6 @@ pub const PROTOCOL_VERSION: &str = "4.1.0";
 const KAFKA_PROTOCOL: &str = "0.18.0";
 const REDB: &str = "4.6.0";
 
-/// Records per second for progress messages. A build without optimisation is marked, because it is several times
-/// slower.
-pub fn format_rate(records_per_s: f64) -> String {
-    format!("{records_per_s:.0}/s{}", if cfg!(debug_assertions) { " (debug build)" } else { "" })
-}
-
 /// The text of `--version`, after the program's name.
 pub fn long_version() -> String {
     let build =

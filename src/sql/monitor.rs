@@ -33,6 +33,13 @@ pub struct QueryProgress {
     pub total: u64,
 }
 
+impl QueryProgress {
+    /// The share of the offsets that are done, 0 to 100.
+    pub fn percent(self) -> u64 {
+        self.done.min(self.total) * 100 / self.total.max(1)
+    }
+}
+
 impl QueryMonitor {
     /// A monitor whose query ends with a partial result once the flag is set.
     pub fn new(is_cancelled: Arc<AtomicBool>) -> QueryMonitor {

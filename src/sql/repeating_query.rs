@@ -77,8 +77,7 @@ impl RepeatingQuery {
         let results = lock(&self.shared.results);
         let percent = results.started_at.map(|before| {
             let now = self.shared.monitor.progress();
-            let (done, total) = (now.done - before.done, now.total - before.total);
-            done.min(total) * 100 / total.max(1)
+            QueryProgress { done: now.done - before.done, total: now.total - before.total, ..now }.percent()
         });
         SqlState { result: results.result.clone(), result_count: results.result_count, percent }
     }

@@ -1,6 +1,6 @@
 //! Keeps text of clients from acting as a command: on a terminal, and in a spreadsheet.
 //!
-//! Invariants: all output goes through [`stdout`], [`stderr`] or [`progress`] (`tests/it/tidy.rs` checks it). A terminal
+//! Invariants: all output goes through [`stdout`], [`stderr`] or [`controls`] (`tests/it/tidy.rs` checks it). A terminal
 //! gets no control character but line feed and tab from them. Pipes and files get the bytes unchanged.
 //!
 //! Not here: the screens of the console, whose buffer drops control characters.
@@ -37,14 +37,6 @@ impl<W: Write> Write for Escaping<W> {
 
     fn flush(&mut self) -> io::Result<()> {
         self.stream.flush()
-    }
-}
-
-/// Replaces the progress line on standard error, if that is a terminal. An empty line clears it.
-pub fn progress(line: &str) {
-    if io::stderr().is_terminal() {
-        // The terminal may be gone.
-        let _ = io::stderr().write_all(format!("\r\x1b[K{}", controls(line.as_bytes())).as_bytes());
     }
 }
 

@@ -35,7 +35,6 @@ use lock::{CopyLock, stored_progress};
 use patterns::{NamePattern, RenameRule};
 use plan::{CopyPlan, PlannedTopic};
 use progress::CopyProgressLine;
-pub(super) use progress::format_eta;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -298,7 +297,7 @@ impl CopyArgs {
                 sync.iter().for_each(|sync| sync.translate_pending(|from| status.copying.copy(from)));
             };
             let end = runtime.block_on(copy::run(&options, &mut copying, &lock.claim, &is_ending, &mut on_progress));
-            progress.clear_for_output();
+            output::clear_progress();
             match end {
                 TransferOutcome::Done | TransferOutcome::Interrupted => {
                     let lanes = copying.copies().map(|(from, lane)| (from.clone(), lane.clone())).collect();

@@ -14,6 +14,7 @@ use super::exit::{CliError, CliResult};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::input::DecodingReader;
 use super::output;
+use super::progress::report_interval;
 use super::schemas::SchemaArgs;
 use super::signals::shutdown_flag;
 use chart::ChartPrinter;
@@ -27,7 +28,7 @@ use kafkarium_sql::follow::FollowProgress;
 use kafkarium_sql::{QueryError, QueryMonitor, RowSink, SqlSession, decoding};
 use kafkarium_text::saved_queries;
 use print::{CsvPrinter, JsonPrinter, TablePrinter};
-use progress::{LOG_INTERVAL, ProgressTicker, TERMINAL_INTERVAL};
+use progress::ProgressTicker;
 use serde_json::Value;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -130,7 +131,7 @@ impl SqlArgs {
         };
         let group =
             self.group.clone().unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
-        let pause = if io::stderr().is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL };
+        let pause = report_interval();
         let mut last_report = (FollowProgress::default(), Instant::now());
         let describe =
             |progress: FollowProgress| format!("{group}: {} records read, {} written", progress.read, progress.written);
@@ -208,11 +209,7 @@ fn print_notes(monitor: &QueryMonitor) {
         }
     }
     if monitor.is_partial() {
-        let progress = monitor.progress();
-        let percent = progress.done.min(progress.total) * 100 / progress.total.max(1);
-        output::print_notice(&format!(
-            "Interrupted: the result is of {} records, {percent} % of what there is.",
-            progress.read
-        ));
+        let (read, percent) = (monitor.progress().read, monitor.progress().percent());
+        output::print_notice(&format!("Interrupted: the result is of {read} records, {percent} % of what there is."));
     }
 }
