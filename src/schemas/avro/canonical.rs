@@ -17,10 +17,6 @@ impl AvroSchema {
     }
 }
 
-fn json_string(text: &str) -> Json {
-    Json::Text(text.to_owned())
-}
-
 /// Fields that the specification does not define.
 fn custom_attributes<'a>(json: &'a Json, known: &'a [&str], normalize: bool) -> Vec<(String, Json)> {
     let is_other = |(name, _): &&(String, Json)| !known.contains(&name.as_str());
@@ -35,11 +31,11 @@ fn custom_attributes<'a>(json: &'a Json, known: &'a [&str], normalize: bool) -> 
 /// The shortest name that is clear in a namespace.
 fn canonical_name(name: &str, enclosing: &str) -> Json {
     if primitive_type(name).is_some() {
-        return json_string(name);
+        return Json::from(name);
     }
     let qualified = full_name(name, None, enclosing);
     let is_inside = !enclosing.is_empty() && namespace_of(&qualified) == enclosing;
-    json_string(if is_inside { qualified.rsplit('.').next().unwrap_or(&qualified) } else { &qualified })
+    Json::from(if is_inside { qualified.rsplit('.').next().unwrap_or(&qualified) } else { qualified.as_str() })
 }
 
 fn canonical_type(json: &Json, enclosing: &str, normalize: bool) -> Json {
@@ -81,11 +77,11 @@ fn canonical_container(json: &Json, part: &str, enclosing: &str, normalize: bool
 fn canonical_named_type(what: &str, json: &Json, enclosing: &str, normalize: bool) -> Json {
     let qualified = full_name(json.get_str("name").unwrap_or_default(), json.get_str("namespace"), enclosing);
     let namespace = namespace_of(&qualified);
-    let mut fields = vec![("type".to_owned(), json_string(what))];
+    let mut fields = vec![("type".to_owned(), Json::from(what))];
     let mut put = |name: &str, value: Json| fields.push((name.to_owned(), value));
-    put("name", json_string(qualified.rsplit('.').next().unwrap_or(&qualified)));
+    put("name", Json::from(qualified.rsplit('.').next().unwrap_or(&qualified)));
     if namespace != enclosing {
-        put("namespace", json_string(namespace));
+        put("namespace", Json::from(namespace));
     }
     let mut copy = |name: &str| json.get(name).cloned().into_iter().for_each(|value| put(name, value));
     copy("doc");

@@ -1,4 +1,6 @@
 //! The logical types of `fixed`: decimal, UUID and duration.
+//!
+//! A duration is not jiff's `Span`: that has at most 239,976 months where Avro has 32 bits, and omits the parts that are zero.
 
 use super::super::json::Json;
 use super::logical_type::{decimal_scale, format_decimal, parse_decimal};

@@ -8,6 +8,7 @@ use super::AvroType;
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::{SignedDuration, Unit};
+use num_bigint::{BigInt, Sign};
 
 /// The longest decimal that is written in digits, in bytes: the cost grows with its square.
 const DECIMAL_BYTES_MAX: usize = 512;
@@ -132,39 +133,20 @@ fn parse_time_nanos(text: &str) -> Option<i64> {
 
 /// A decimal in digits. The bytes are its unscaled value in two's complement, the highest first. `None` if it is too long.
 pub(super) fn format_decimal(bytes: &[u8], scale: u32) -> Option<String> {
-    const BILLION: u64 = 1_000_000_000;
     if bytes.len() > DECIMAL_BYTES_MAX {
         return None;
     }
-    let is_negative = bytes.first().is_some_and(|first| *first >= 0x80);
-    let mut number = bytes.to_vec();
-    if is_negative {
-        negate(&mut number);
-    }
-    // Nine digits at a time, the lowest first.
-    let mut digits = String::new();
-    let mut groups = Vec::new();
-    while number.iter().any(|byte| *byte != 0) {
-        let mut rest = 0;
-        for byte in &mut number {
-            let value = rest * 256 + u64::from(*byte);
-            *byte = u8::try_from(value / BILLION).expect("the rest is below a billion");
-            rest = value % BILLION;
-        }
-        groups.push(rest);
-    }
-    groups.iter().rev().for_each(|group| digits.push_str(&format!("{group:09}")));
+    let number = BigInt::from_signed_bytes_be(bytes);
     let scale = usize::try_from(scale).expect("a small number");
-    let digits = digits.trim_start_matches('0');
-    let digits = format!("{digits:0>width$}", width = scale + 1);
+    let digits = format!("{:0>width$}", number.magnitude().to_string(), width = scale + 1);
     let (integer, rest) = digits.split_at(digits.len() - scale);
-    let (sign, point) = (if is_negative { "-" } else { "" }, if scale > 0 { "." } else { "" });
+    let (sign, point) = (if number.sign() == Sign::Minus { "-" } else { "" }, if scale > 0 { "." } else { "" });
     Some(format!("{sign}{integer}{point}{rest}"))
 }
 
 /// The bytes of a decimal in digits, as few as possible. `None` if it is invalid, or has too many decimal places.
 pub(super) fn parse_decimal(text: &str, scale: u32) -> Option<Vec<u8>> {
-    let (is_negative, digits) = text.strip_prefix('-').map_or((false, text), |rest| (true, rest));
+    let (sign, digits) = text.strip_prefix('-').map_or(("", text), |rest| ("-", rest));
     let (integer, rest) = digits.split_once('.').unwrap_or((digits, ""));
     let scale = usize::try_from(scale).expect("a small number");
     // Zeros at the end can be removed without loss.
@@ -173,37 +155,7 @@ pub(super) fn parse_decimal(text: &str, scale: u32) -> Option<Vec<u8>> {
     if !is_number || rest.len() > scale || integer.len() > 3 * DECIMAL_BYTES_MAX {
         return None;
     }
-    // The lowest byte comes first until the end.
-    let mut number: Vec<u8> = Vec::new();
-    for digit in format!("{integer}{rest:0<scale$}").bytes() {
-        let mut carry = u32::from(digit - b'0');
-        for byte in &mut number {
-            let value = u32::from(*byte) * 10 + carry;
-            *byte = (value & 0xff) as u8;
-            carry = value >> 8;
-        }
-        if carry > 0 {
-            number.push(u8::try_from(carry).expect("below ten"));
-        }
-    }
-    // The highest bit is the sign.
-    number.push(0);
-    number.reverse();
-    if is_negative {
-        negate(&mut number);
-    }
-    while number.len() > 1 && (number[0] == 0 && number[1] < 0x80 || number[0] == 0xff && number[1] >= 0x80) {
-        number.remove(0);
-    }
-    Some(number)
-}
-
-fn negate(number: &mut [u8]) {
-    let mut carry = true;
-    for byte in number.iter_mut().rev() {
-        let (value, carries) = (!*byte).overflowing_add(u8::from(carry));
-        (*byte, carry) = (value, carries);
-    }
+    Some(format!("{sign}{integer}{rest:0<scale$}").parse::<BigInt>().ok()?.to_signed_bytes_be())
 }
 
 #[cfg(test)]
@@ -248,6 +200,7 @@ mod tests {
             assert_eq!(format_decimal(bytes, scale).as_deref(), Some(text));
             assert_eq!(parse_decimal(text, scale).as_deref(), Some(bytes), "{text}");
         }
+        assert_eq!(parse_decimal("-0", 0), Some(vec![0]));
         assert_eq!(format_decimal(&[], 0).as_deref(), Some("0"));
         assert_eq!(parse_decimal("5", 2), Some(vec![0x01, 0xf4]), "fewer digits than there may be");
         for wrong in ["", "-", "1.234", "x", "1e3", ".5", "1 "] {

@@ -1,7 +1,8 @@
 //! Avro: parses and compares schemas, and converts records to JSON and back. The source is Avro's specification, version 1.12.
 //!
 //! No existing crate fits: a registry compares schemas like Java's `SchemaCompatibility`, with the same messages, and resolves names from other
-//! subjects. It never needs decoded values in between, which is most of what a crate offers.
+//! subjects. It never needs decoded values in between, which is most of what a crate offers. `apache-avro` also stops at the first
+//! incompatibility, and lacks Confluent's canonical form.
 //!
 //! Invariants: no schema and no record causes endless work or a stack overflow. A record that was encoded from JSON decodes to the same JSON.
 //!

@@ -13,6 +13,7 @@ mod validate;
 
 use super::SchemaError;
 use super::json::Json;
+use percent_encoding::percent_decode_str;
 use regex_lite::Regex;
 use std::collections::BTreeMap;
 
@@ -55,12 +56,9 @@ impl JsonSchema {
             Json::Object(_) => {}
             other => return Err(format!("{} is no schema: {other}", other.type_name())),
         }
-        let types = match json.get("type") {
-            Some(Json::List(types)) => types.as_slice(),
-            Some(one) => std::slice::from_ref(one),
-            None => &[],
-        };
-        if let Some(unknown) = types.iter().find(|name| name.as_str().is_none_or(|name| !TYPES.contains(&name))) {
+        if let Some(unknown) =
+            declared_types(json).iter().find(|name| name.as_str().is_none_or(|name| !TYPES.contains(&name)))
+        {
             return Err(format!("{unknown} is no type"));
         }
         if let Some(reference) = json.get_str("$ref")
@@ -167,6 +165,14 @@ impl<'a> LocatedSchema<'a> {
     }
 }
 
+/// The types that a schema allows; none if it has no `type`.
+fn declared_types(schema: &Json) -> &[Json] {
+    match schema.get("type") {
+        Some(Json::List(types)) => types,
+        one => one.map(std::slice::from_ref).unwrap_or_default(),
+    }
+}
+
 /// The `$id` of a schema.
 fn schema_id(json: &Json) -> Option<&str> {
     let own = ["$id", "id"].iter().find_map(|key| json.get_str(key));
@@ -203,15 +209,7 @@ fn find_by_id<'a>(json: &'a Json, base: &str, names: &[&str]) -> Option<&'a Json
 
 /// A part of a JSON pointer (RFC 6901), without its escapes and those of URIs.
 fn unescape_pointer(part: &str) -> String {
-    let mut bytes = Vec::with_capacity(part.len());
-    let mut rest = part.as_bytes();
-    while let [first, after @ ..] = rest {
-        let escaped = after.get(..2).and_then(|digits| std::str::from_utf8(digits).ok());
-        let byte = escaped.filter(|_| *first == b'%').and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.unwrap_or(*first));
-        rest = if byte.is_some() { &after[2..] } else { after };
-    }
-    String::from_utf8_lossy(&bytes).replace("~1", "/").replace("~0", "~")
+    percent_decode_str(part).decode_utf8_lossy().replace("~1", "/").replace("~0", "~")
 }
 
 /// The schema with an anchor in a document.

@@ -1,8 +1,11 @@
 //! Validates a value against a JSON schema.
+//!
+//! The crates `jsonschema` and `boon` do not fit. They validate the values of `serde_json`, which round decimals unless its feature
+//! `arbitrary_precision` changes numbers in the whole program. They have no limit on the steps for one value, and they have other messages.
 
 use super::super::SchemaError;
 use super::super::json::Json;
-use super::{JsonSchema, LocatedSchema};
+use super::{JsonSchema, LocatedSchema, declared_types};
 use kafkarium_command::decimal::Decimal;
 use std::cmp::Ordering;
 use std::collections::HashSet;
@@ -89,11 +92,7 @@ impl<'a> Validator<'a> {
             let found = self.schema.resolve_reference(reference, located.document);
             self.validate_value(found.ok_or_else(|| SchemaError::new(format!("{reference} leads nowhere")))?, value)?;
         }
-        let types = match schema.get("type") {
-            Some(Json::List(types)) => types.as_slice(),
-            Some(one) => std::slice::from_ref(one),
-            None => &[],
-        };
+        let types = declared_types(schema);
         if !types.is_empty() && !types.iter().filter_map(Json::as_str).any(|name| has_type(value, name)) {
             let names: Vec<&str> = types.iter().filter_map(Json::as_str).collect();
             return invalid(format!("{} is no {}", value.type_name(), names.join(" or ")));

@@ -1,6 +1,8 @@
 //! Parses a Protobuf source file into its descriptor: proto2, proto3 and the editions 2023 and 2024, by the language's specification
 //! (<https://protobuf.dev/reference/protobuf/>).
 //!
+//! The crate `protox` does not fit, because it has no editions.
+//!
 //! Names of types and options stay as written; the caller, which knows the imported files, resolves them.
 //!
 //! Invariants: parsing ends for every input, without a stack overflow. An error has its line and column.
