@@ -29,3 +29,24 @@ pub struct ArgumentDoc {
     /// What it means, or examples of values.
     pub help: String,
 }
+
+/// The help of a command beyond clap's summary: its effect, examples and related commands.
+pub(super) struct CommandHelp {
+    /// The command without its arguments.
+    pub name: &'static str,
+    /// Its effect on a cluster, in a few sentences.
+    pub effect: &'static str,
+    /// Lines that parse, the most useful first. They work in a shell too: `<` and `>` are in quotes.
+    pub examples: &'static [&'static str],
+    /// Related commands.
+    pub see_also: &'static [&'static str],
+}
+
+pub(super) const fn help_entry(
+    name: &'static str,
+    effect: &'static str,
+    examples: &'static [&'static str],
+    see_also: &'static [&'static str],
+) -> CommandHelp {
+    CommandHelp { name, effect, examples, see_also }
+}

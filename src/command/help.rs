@@ -7,30 +7,9 @@
 
 use super::manual::conditions_help;
 use super::{Command, access};
-use crate::{ArgumentDoc, CommandDoc, split_words};
+use crate::documentation::{ArgumentDoc, CommandDoc, CommandHelp, help_entry};
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
-
-/// The help of a command beyond clap's summary: its effect, examples and related commands.
-pub(super) struct CommandHelp {
-    /// The command without its arguments.
-    name: &'static str,
-    /// Its effect on a cluster, in a few sentences.
-    effect: &'static str,
-    /// Lines that parse, the most useful first. They work in a shell too: `<` and `>` are in quotes.
-    examples: &'static [&'static str],
-    /// Related commands.
-    see_also: &'static [&'static str],
-}
-
-pub(super) const fn help_entry(
-    name: &'static str,
-    effect: &'static str,
-    examples: &'static [&'static str],
-    see_also: &'static [&'static str],
-) -> CommandHelp {
-    CommandHelp { name, effect, examples, see_also }
-}
 
 /// One row a command, in the order of the manual.
 const COMMAND_HELP: &[CommandHelp] = &[
@@ -683,7 +662,7 @@ fn build_command_docs() -> Vec<CommandDoc> {
     visit_commands(&grammar, "", &mut |name, verb| docs.push(command_doc(name, verb)));
     for doc in &mut docs {
         // One grammar for all of them: to build it costs more than to read a line.
-        let words = split_words(&doc.example).unwrap_or_default();
+        let words = shlex::split(&doc.example).unwrap_or_default();
         let command = grammar.try_get_matches_from_mut(words).and_then(|matches| Command::from_arg_matches(&matches));
         doc.is_read_only = command.is_ok_and(|command| command.is_read_only());
     }

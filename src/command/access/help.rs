@@ -1,6 +1,6 @@
 //! The texts for `?`, `--help` and the manual about the commands for ACLs, users and quotas.
 
-use crate::help::{CommandHelp, help_entry};
+use crate::documentation::{CommandHelp, help_entry};
 
 /// One row a verb, in the order of the manual.
 pub const COMMAND_HELP: &[CommandHelp] = &[

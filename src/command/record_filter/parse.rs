@@ -7,6 +7,7 @@
 use super::{FieldTest, JsonPathStep, Operand, Operator, RecordFilter, RecordPart};
 use crate::decimal::Decimal;
 use crate::values::parse_duration;
+use jiff::civil::Time;
 
 const OPERATORS: [(&str, Operator); 8] = [
     ("!=", Operator::NotEqual),
@@ -188,20 +189,25 @@ pub fn parse_time(text: &str, now_ms: i64, utc_offset_s: i32) -> Result<i64, Str
     if !text.contains(':') {
         return text.parse().map_err(|_| wrong());
     }
-    let mut parts = text.split(':');
-    let mut next_number = |below: i64| {
-        let part = parts.next().unwrap_or("0");
-        part.parse::<i64>().ok().filter(|number| (0..below).contains(number)).ok_or_else(wrong)
-    };
-    let (hours, minutes) = (next_number(24)?, next_number(60)?);
-    let seconds: f64 = parts.next().unwrap_or("0").parse().map_err(|_| wrong())?;
-    if !(0.0..60.0).contains(&seconds) || parts.next().is_some() {
-        return Err(wrong());
-    }
+    let time = Time::strptime("%H:%M:%S%.f", text).or_else(|_| Time::strptime("%H:%M", text));
+    // jiff reads a leap second as the second before it.
+    let time = time.ok().filter(|_| !text.contains(":60")).ok_or_else(wrong)?;
     const DAY_MS: i64 = 86_400_000;
-    let of_day = hours * 3_600_000 + minutes * 60_000 + (seconds * 1_000.0).round() as i64;
+    let of_day = time.duration_since(Time::midnight()).as_millis_f64().round() as i64;
     let shift_ms = i64::from(utc_offset_s) * 1_000;
     let local_now = now_ms.saturating_add(shift_ms);
     let today = local_now - local_now.rem_euclid(DAY_MS) + of_day - shift_ms;
     Ok(if today > now_ms { today - DAY_MS } else { today })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_of_day_may_lack_seconds_and_leading_zeros() {
+        let parse = |text| parse_time(text, 86_399_999, 0).ok();
+        assert_eq!(["9:5", "09:05:3", "0:00:01.5"].map(parse), [32_700_000, 32_703_000, 1_500].map(Some));
+        assert_eq!(["24:00", "1:60", "1:00:60", "1:00:00:00", "1:"].map(parse), [None; 5]);
+    }
 }
