@@ -4,10 +4,10 @@
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
 //! together.
 
+use super::statement::{error_message, quote_identifier};
 use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
 use kafkarium_admin::tcp_transport::TcpTransport;
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
-use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -29,20 +29,6 @@ pub(super) struct Catalogue {
     tables: BTreeSet<String>,
     /// A statement has run since their ends were requested.
     is_stale: bool,
-}
-
-/// SQLite's own message for an error.
-pub(super) fn error_message(error: &Error) -> String {
-    match error {
-        Error::SqliteFailure(_, Some(message)) => message.clone(),
-        Error::SqlInputError { msg, .. } => msg.clone(),
-        other => other.to_string(),
-    }
-}
-
-/// Quotes a name as an SQL identifier.
-pub(super) fn quote_identifier(name: &str) -> String {
-    format!("\"{}\"", escape_double_quote(name))
 }
 
 impl Catalogue {

@@ -7,21 +7,19 @@
 //! If a comma is not the separator, it can be the decimal sign, in a column that has only such numbers.
 //!
 //! Not here: rows (`kafkarium_text`).
-#![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::catalogue::{error_message, quote_identifier};
+use super::statement::{error_message, quote_identifier};
 use kafkarium_command::decimal::Decimal;
 use kafkarium_text::{ByteRecord, CsvRows, MixedSeparators, as_utf8, column_name};
 use rusqlite::types::Value;
-use rusqlite::{Connection, ffi, params_from_iter};
+use rusqlite::{Connection, params_from_iter};
 use std::borrow::Cow;
 use std::cmp::Ordering;
-use std::ffi::{CStr, c_int, c_void};
 use std::fs::File;
 use std::path::Path;
 
 /// Compares text that is a number by its value, and before all other text.
-const DIGITS_COLLATION: &CStr = c"digits";
+const DIGITS_COLLATION: &str = "digits";
 
 /// What the cells of a column have in common.
 #[derive(Debug, Clone, Copy)]
@@ -162,7 +160,7 @@ pub(super) fn load(db: &Connection, name: &str, path: &Path) -> Result<(), Strin
     );
     let declared: Vec<String> = declared.collect();
     let failed = |error: rusqlite::Error| error_message(&error);
-    register_collation(db).map_err(failed)?;
+    db.create_collation(DIGITS_COLLATION, compare_numeric).map_err(failed)?;
     let table = quote_identifier(name);
     db.execute_batch(&format!("create temp table {table} ({})", declared.join(", "))).map_err(failed)?;
     let placeholders = vec!["?"; declared.len()].join(", ");
@@ -212,45 +210,13 @@ fn for_each_cell(
     Ok(())
 }
 
-fn compare_numeric(one: &[u8], other: &[u8]) -> Ordering {
-    let number = |text: &[u8]| std::str::from_utf8(text).ok().and_then(Decimal::parse_lenient);
-    match (number(one), number(other)) {
+fn compare_numeric(one: &str, other: &str) -> Ordering {
+    match (Decimal::parse_lenient(one), Decimal::parse_lenient(other)) {
         (Some(one), Some(other)) => one.compare(&other),
         (Some(_), None) => Ordering::Less,
         (None, Some(_)) => Ordering::Greater,
         (None, None) => one.cmp(other),
     }
-}
-
-/// Makes [`DIGITS_COLLATION`] known to a connection.
-fn register_collation(db: &Connection) -> rusqlite::Result<()> {
-    /// Called by SQLite with two texts that are its own for that time.
-    unsafe extern "C" fn compare(
-        _: *mut c_void,
-        one_length: c_int,
-        one: *const c_void,
-        other_length: c_int,
-        other: *const c_void,
-    ) -> c_int {
-        let slice = |text: *const c_void, length: c_int| match usize::try_from(length) {
-            // SAFETY: SQLite gives a text and its length in bytes, and keeps it until this returns.
-            Ok(length @ 1..) => unsafe { std::slice::from_raw_parts(text.cast::<u8>(), length) },
-            _ => &[],
-        };
-        compare_numeric(slice(one, one_length), slice(other, other_length)) as c_int
-    }
-    // SAFETY: the connection is open; the function needs nothing that could be gone before it, and does not panic.
-    let code = unsafe {
-        ffi::sqlite3_create_collation_v2(
-            db.handle(),
-            DIGITS_COLLATION.as_ptr(),
-            ffi::SQLITE_UTF8,
-            std::ptr::null_mut(),
-            Some(compare),
-            None,
-        )
-    };
-    if code == ffi::SQLITE_OK { Ok(()) } else { Err(rusqlite::Error::SqliteFailure(ffi::Error::new(code), None)) }
 }
 
 #[cfg(test)]

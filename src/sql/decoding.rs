@@ -3,13 +3,14 @@
 use super::lock;
 use super::monitor::QueryMonitor;
 use bytes::Bytes;
+use kafkarium_protocol::records::Record;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_schemas::wire;
 use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
 use std::borrow::Cow;
-use std::fmt::Debug;
+use std::cell::Cell as Flag;
 use std::sync::{Arc, Mutex};
 
 /// A part of a record that is bytes to Kafka.
@@ -27,7 +28,7 @@ pub enum Cell<'a> {
     /// Text, which may be JSON.
     Text(Cow<'a, str>),
     /// Bytes that are no text.
-    Blob(Cow<'a, [u8]>),
+    Blob(&'a [u8]),
 }
 
 impl ToSql for Cell<'_> {
@@ -41,41 +42,26 @@ impl ToSql for Cell<'_> {
     }
 }
 
-/// Decodes the keys and values of records into cells.
-pub trait Decoder: Debug + Send + Sync {
-    /// What this part of a record of a topic is.
-    fn decode<'a>(&self, topic: &str, part: RecordPart, bytes: &'a [u8]) -> Cell<'a>;
-
-    /// How many values name a schema that cannot decode them, and the first error.
-    fn schema_errors(&self) -> Option<(u64, String)> {
-        None
-    }
-}
-
-/// UTF-8 is text, and everything else bytes.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct PlainDecoder;
-
-impl Decoder for PlainDecoder {
-    fn decode<'a>(&self, _topic: &str, _part: RecordPart, bytes: &'a [u8]) -> Cell<'a> {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => Cell::Text(Cow::Borrowed(text)),
-            Err(_) => Cell::Blob(Cow::Borrowed(bytes)),
-        }
-    }
-}
-
-/// Data that names a schema becomes JSON. Everything else is as in [`PlainDecoder`], also data that does not fit its schema: it stays the same if it
-/// is written to another topic.
-#[derive(Debug)]
-pub struct SchemaDecoder {
-    schemas: Arc<SchemaCache>,
+/// Decodes the keys and values of records into cells. The default has no schema registry.
+///
+/// Data that names a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of data that does not fit its schema: it stays
+/// the same if it is written to another topic.
+#[derive(Debug, Default)]
+pub struct Decoder {
+    schemas: Option<Arc<SchemaCache>>,
     schema_errors: Mutex<Option<(u64, String)>>,
 }
 
-impl Decoder for SchemaDecoder {
-    fn decode<'a>(&self, topic: &str, part: RecordPart, bytes: &'a [u8]) -> Cell<'a> {
-        match self.schemas.decode(bytes) {
+impl Decoder {
+    /// A decoder that uses a schema registry if there is one.
+    pub fn new(schemas: Option<Arc<SchemaCache>>) -> Decoder {
+        Decoder { schemas, schema_errors: Mutex::default() }
+    }
+
+    /// What this part of a record is.
+    pub(super) fn decode<'a>(&self, part: RecordPart, bytes: Option<&'a [u8]>) -> Cell<'a> {
+        let Some(bytes) = bytes else { return Cell::Null };
+        match self.schemas.as_ref().and_then(|schemas| schemas.decode(bytes)) {
             Some(Ok(text)) => return Cell::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
             Some(Err(reason)) if part == RecordPart::Value => {
@@ -83,18 +69,34 @@ impl Decoder for SchemaDecoder {
             }
             _ => {}
         }
-        PlainDecoder.decode(topic, part, bytes)
+        std::str::from_utf8(bytes).map_or(Cell::Blob(bytes), |text| Cell::Text(Cow::Borrowed(text)))
     }
 
-    fn schema_errors(&self) -> Option<(u64, String)> {
+    /// How many values name a schema that cannot decode them, and the first error.
+    pub fn schema_errors(&self) -> Option<(u64, String)> {
         lock(&self.schema_errors).clone()
     }
 }
 
-/// A decoder that uses a schema registry if there is one.
-pub fn decoder_for(schemas: Option<Arc<SchemaCache>>) -> Arc<dyn Decoder> {
-    let by_schema = |schemas| Arc::new(SchemaDecoder { schemas, schema_errors: Mutex::default() }) as Arc<dyn Decoder>;
-    schemas.map_or_else(|| Arc::new(PlainDecoder) as Arc<dyn Decoder>, by_schema)
+/// A record, as far as a query wants it.
+#[derive(Debug)]
+pub(super) struct RecordRow {
+    pub partition: i32,
+    pub offset: i64,
+    pub timestamp: i64,
+    pub key: Option<Bytes>,
+    pub value: Option<Bytes>,
+    pub headers: Option<String>,
+    /// Whether its value was checked for JSON.
+    pub is_json_checked: Flag<bool>,
+}
+
+impl RecordRow {
+    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> RecordRow {
+        let headers = if needs_headers { headers_to_json(&record.headers) } else { None };
+        let Record { offset, timestamp, key, value, .. } = record;
+        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: Flag::new(false) }
+    }
 }
 
 /// Headers as a JSON object in their order, each value as text, or as `{"hex": …}` where it is none. A name may come more than once.
@@ -103,9 +105,7 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
         let value = match value.as_deref().map(|bytes| (bytes, std::str::from_utf8(bytes))) {
             None => json!(null),
             Some((_, Ok(text))) => json!(text),
-            Some((bytes, Err(_))) => {
-                json!({"hex": bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>()})
-            }
+            Some((bytes, Err(_))) => json!({"hex": hex::encode(bytes)}),
         };
         format!("{}:{value}", json!(name))
     };
@@ -117,7 +117,7 @@ pub(super) fn check_json(cell: &Cell<'_>, monitor: &QueryMonitor) {
     let (is_json, bytes) = match cell {
         Cell::Null => (true, &[][..]),
         Cell::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
-        Cell::Blob(bytes) => (false, &**bytes),
+        Cell::Blob(bytes) => (false, *bytes),
     };
     if wire::split_header(bytes).is_some() {
         monitor.count_schema_value();
@@ -131,8 +131,9 @@ mod tests {
 
     #[test]
     fn bytes_that_are_text_are_text() {
-        assert_eq!(PlainDecoder.decode("t", RecordPart::Value, b"{\"a\":1}"), Cell::Text("{\"a\":1}".into()));
-        assert_eq!(PlainDecoder.decode("t", RecordPart::Key, b"\xff\x00"), Cell::Blob(Cow::Borrowed(b"\xff\x00")));
+        let decoder = Decoder::default();
+        assert_eq!(decoder.decode(RecordPart::Value, Some(b"{\"a\":1}")), Cell::Text("{\"a\":1}".into()));
+        assert_eq!(decoder.decode(RecordPart::Key, Some(b"\xff\x00")), Cell::Blob(b"\xff\x00"));
     }
 
     #[test]

@@ -6,9 +6,9 @@
 //!
 //! Invariant: a topic that a statement writes to is never replaced.
 
-use super::catalogue::{error_message, quote_identifier};
-use super::decoding::{self, Cell, RecordPart};
+use super::decoding::{self, RecordPart};
 use super::range::ScanRange;
+use super::statement::{PlanStep, error_message, query_plan, quote_identifier, tokenize};
 use super::{QueryError, SessionShared};
 use kafkarium_protocol::records::Record;
 use rusqlite::{Connection, params};
@@ -22,19 +22,6 @@ const FIELDS_MAX: usize = 30;
 const INDEX_PREFIX: &str = "kafkarium_join_";
 const COLUMNS: &str =
     "partition integer, offset integer, timestamp integer, key text, value text, headers text, topic text";
-
-/// A step of a plan.
-struct PlanStep {
-    id: i64,
-    parent: i64,
-    detail: String,
-}
-
-fn query_plan(db: &Connection, sql: &str) -> rusqlite::Result<Vec<PlanStep>> {
-    let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
-    let step = |row: &rusqlite::Row<'_>| Ok(PlanStep { id: row.get(0)?, parent: row.get(1)?, detail: row.get(3)? });
-    plan.query_map([], step)?.collect()
-}
 
 /// The topic that a step reads from the cluster without a key: `SCAN p VIRTUAL TABLE INDEX 0:p= payments`.
 fn scanned_topic(step: &PlanStep) -> Option<&str> {
@@ -60,29 +47,6 @@ fn rescanned_topics(plan: &[PlanStep], topics: &BTreeSet<String>) -> BTreeSet<St
     let found =
         (0..plan.len()).filter(|position| is_inner(*position)).filter_map(|position| scanned_topic(&plan[position]));
     found.filter(|topic| topics.contains(*topic)).map(str::to_owned).collect()
-}
-
-/// The pieces of a statement: words, names in quotes, texts and signs, without comments.
-fn tokenize(sql: &str) -> Vec<&str> {
-    let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
-    let (mut tokens, mut rest) = (Vec::new(), sql.trim_start());
-    while let Some(character) = rest.chars().next() {
-        let end = match character {
-            '\'' | '"' | '`' => rest[1..].find(character).map_or(rest.len(), |end| end + 2),
-            '-' if rest.starts_with("--") => rest.find('\n').unwrap_or(rest.len()),
-            '/' if rest.starts_with("/*") => rest.find("*/").map_or(rest.len(), |end| end + 2),
-            '-' if rest.starts_with("->>") => 3,
-            '-' if rest.starts_with("->") => 2,
-            _ if is_of_word(character) => rest.find(|character| !is_of_word(character)).unwrap_or(rest.len()),
-            _ => character.len_utf8(),
-        };
-        let (token, behind) = rest.split_at(end);
-        if !token.starts_with("--") && !token.starts_with("/*") {
-            tokens.push(token);
-        }
-        rest = behind.trim_start();
-    }
-    tokens
 }
 
 /// The fields of JSON that a statement names, as expressions: `value ->> 'order'`.
@@ -148,9 +112,8 @@ fn fill_table(db: &Connection, shared: &SessionShared, topic: &str) -> Result<()
     let mut feed = shared.open_reader(topic, &ScanRange::default());
     db.execute_batch("begin")?;
     let mut take = |partition: i32, record: &Record| {
-        let cell = |part, bytes: Option<_>| bytes.map_or(Cell::Null, |bytes| shared.decoder.decode(topic, part, bytes));
-        let key = cell(RecordPart::Key, record.key.as_deref());
-        let value = cell(RecordPart::Value, record.value.as_deref());
+        let key = shared.decoder.decode(RecordPart::Key, record.key.as_deref());
+        let value = shared.decoder.decode(RecordPart::Value, record.value.as_deref());
         shared.monitor.count_record();
         if shared.reads_json() {
             decoding::check_json(&value, &shared.monitor);

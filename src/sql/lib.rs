@@ -24,6 +24,7 @@ mod monitor;
 mod range;
 pub mod repeating_query;
 mod spool;
+mod statement;
 pub mod system_tables;
 mod system_vtab;
 mod table;
@@ -33,7 +34,7 @@ mod writer;
 pub use monitor::{QueryMonitor, QueryProgress};
 pub use rusqlite::types::ValueRef;
 
-use catalogue::{Catalogue, error_message};
+use catalogue::Catalogue;
 use decoding::Decoder;
 use joins::MaterializedTopics;
 use kafkarium_admin::net::config::ConnectionConfig;
@@ -48,6 +49,7 @@ use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
 use spool::Spool;
+use statement::error_message;
 use std::collections::BTreeMap;
 use std::io;
 use std::panic::AssertUnwindSafe;
@@ -101,7 +103,7 @@ struct StatementState {
 struct SessionShared {
     access: ConnectionConfig,
     runtime: Handle,
-    decoder: Arc<dyn Decoder>,
+    decoder: Arc<Decoder>,
     monitor: Arc<QueryMonitor>,
     reads_json: AtomicBool,
     now_ms: AtomicI64,
@@ -163,7 +165,7 @@ impl SessionShared {
         if let Some(spool) = lock(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
-        let spool = Spool::fill(topic, self.open_reader(topic, &ScanRange::default()), self)?;
+        let spool = Spool::fill(self.open_reader(topic, &ScanRange::default()), self)?;
         let spool = Arc::new(Mutex::new(spool));
         lock(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
@@ -278,7 +280,7 @@ impl SqlSession {
     pub fn open(
         access: ConnectionConfig,
         file: Option<&Path>,
-        decoder: Arc<dyn Decoder>,
+        decoder: Arc<Decoder>,
         monitor: Arc<QueryMonitor>,
     ) -> Result<SqlSession, String> {
         let failed = |error: io::Error| error.to_string();

@@ -77,6 +77,11 @@ pub fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[c
 fn real_interval(operator: char, number: f64) -> Interval {
     // A cast from a float stops at the ends of what there is.
     let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
+    comparison_interval(operator, floor, ceil)
+}
+
+/// The same for a number between `floor` and `ceil`, which are equal for an integer.
+fn comparison_interval(operator: char, floor: i64, ceil: i64) -> Interval {
     let after = floor.saturating_add(1);
     match operator {
         '>' => Interval { from: after, to: i64::MAX },
@@ -85,18 +90,6 @@ fn real_interval(operator: char, number: f64) -> Interval {
         '[' => Interval { from: i64::MIN, to: after },
         _ if floor == ceil => Interval { from: floor, to: after },
         _ => Interval::NONE,
-    }
-}
-
-/// The same for an integer, exactly.
-fn integer_interval(operator: char, number: i64) -> Interval {
-    let after = number.saturating_add(1);
-    match operator {
-        '>' => Interval { from: after, to: i64::MAX },
-        ']' => Interval { from: number, to: i64::MAX },
-        '<' => Interval { from: i64::MIN, to: number },
-        '[' => Interval { from: i64::MIN, to: after },
-        _ => Interval { from: number, to: after },
     }
 }
 
@@ -109,7 +102,7 @@ impl ScanRange {
         let numbers = match value {
             // No value compares with null.
             ValueRef::Null => Interval::NONE,
-            ValueRef::Integer(number) => integer_interval(operator, number),
+            ValueRef::Integer(number) => comparison_interval(operator, number, number),
             ValueRef::Real(number) => real_interval(operator, number),
             ValueRef::Text(text) => {
                 let text = String::from_utf8_lossy(text);

@@ -4,7 +4,7 @@
 //! is not read all the time. An error is shown with the last result, and the query repeats.
 
 use super::cell::{format_cell, to_number};
-use super::decoding;
+use super::decoding::Decoder;
 use super::system_tables::EventSource;
 use super::{QueryError, QueryMonitor, QueryProgress, RowSink, SqlSession, ValueRef, lock};
 use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
@@ -54,7 +54,7 @@ impl RepeatingQuery {
         let is_cancelled = Arc::new(AtomicBool::new(false));
         let monitor = Arc::new(QueryMonitor::new(Arc::clone(&is_cancelled)));
         let shared = Arc::new(QueryShared { monitor, is_cancelled, results: Mutex::default(), wakeup: Condvar::new() });
-        let (of_thread, sql, decoding) = (Arc::clone(&shared), sql.to_owned(), decoding::decoder_for(schemas));
+        let (of_thread, sql, decoding) = (Arc::clone(&shared), sql.to_owned(), Arc::new(Decoder::new(schemas)));
         let run = move || {
             let opened = SqlSession::open(access, None, decoding, Arc::clone(&of_thread.monitor));
             match opened {

@@ -3,27 +3,21 @@
 //!
 //! Invariant: the memory is bounded, because SQLite uses a file, which is deleted at the end.
 
-use super::decoding::{Cell, RecordPart};
+use super::SessionShared;
+use super::decoding::{RecordPart, RecordRow};
 use super::topic_reader::TopicReader;
-use super::{SessionShared, table::RecordRow};
 use bytes::Bytes;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params};
-use std::fmt;
 
 /// Rows that are fetched at once.
 const PAGE_ROWS: usize = 500;
 
 /// A topic's records in a temporary database, for joins that read them repeatedly.
+#[derive(Debug)]
 pub(super) struct Spool {
     db: Connection,
     has_index: bool,
-}
-
-impl fmt::Debug for Spool {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Spool").field("has_index", &self.has_index).finish_non_exhaustive()
-    }
 }
 
 /// The position of a reader.
@@ -35,7 +29,7 @@ pub(super) struct SpoolPosition {
     pub row: i64,
 }
 
-fn temp_file_error(error: &rusqlite::Error) -> String {
+fn temp_file_error(error: rusqlite::Error) -> String {
     format!("a temporary file: {error}")
 }
 
@@ -44,24 +38,24 @@ impl Spool {
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn fill(topic: &str, mut reader: TopicReader, shared: &SessionShared) -> Result<Spool, String> {
+    pub fn fill(mut reader: TopicReader, shared: &SessionShared) -> Result<Spool, String> {
         // Without a name it is a private temporary file.
-        let db = Connection::open("").map_err(|error| temp_file_error(&error))?;
+        let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
             create table record (key text, partition, offset, timestamp, raw_key, raw_value, headers); begin";
-        db.execute_batch(make).map_err(|error| temp_file_error(&error))?;
+        db.execute_batch(make).map_err(temp_file_error)?;
         let insert = "insert into record values (?1, ?2, ?3, ?4, ?5, ?6, ?7)";
         while let Some((partition, records)) = reader.next()? {
-            let mut statement = db.prepare_cached(insert).map_err(|error| temp_file_error(&error))?;
+            let mut statement = db.prepare_cached(insert).map_err(temp_file_error)?;
             for record in records {
                 let (raw_key, raw_value) = (record.key.as_deref(), record.value.as_deref());
-                let key = raw_key.map_or(Cell::Null, |bytes| shared.decoder.decode(topic, RecordPart::Key, bytes));
+                let key = shared.decoder.decode(RecordPart::Key, raw_key);
                 let headers = super::decoding::headers_to_json(&record.headers);
                 let row = params![key, partition, record.offset, record.timestamp, raw_key, raw_value, headers];
-                statement.execute(row).map_err(|error| temp_file_error(&error))?;
+                statement.execute(row).map_err(temp_file_error)?;
             }
         }
-        db.execute_batch("commit").map_err(|error| temp_file_error(&error))?;
+        db.execute_batch("commit").map_err(temp_file_error)?;
         Ok(Spool { db, has_index: false })
     }
 
@@ -70,7 +64,7 @@ impl Spool {
     /// # Errors
     /// If the file cannot be read.
     pub fn next_page(&mut self, position: &mut SpoolPosition) -> Result<Vec<RecordRow>, String> {
-        self.read_page(position).map_err(|error| temp_file_error(&error))
+        self.read_page(position).map_err(temp_file_error)
     }
 
     fn read_page(&mut self, position: &mut SpoolPosition) -> rusqlite::Result<Vec<RecordRow>> {
@@ -87,7 +81,9 @@ impl Spool {
         while let Some(row) = rows.next()? {
             position.row = row.get(0)?;
             let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
-            page.push(RecordRow::new(row.get(1)?, row.get(2)?, row.get(3)?, bytes(4)?, bytes(5)?, row.get(6)?));
+            let (partition, offset, timestamp) = (row.get(1)?, row.get(2)?, row.get(3)?);
+            let (key, value, headers) = (bytes(4)?, bytes(5)?, row.get(6)?);
+            page.push(RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: false.into() });
         }
         Ok(page)
     }

@@ -4,12 +4,11 @@
 //! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::decoding::{self, Cell, RecordPart};
+use super::decoding::{self, RecordPart, RecordRow};
 use super::range::{self, ScanRange};
 use super::spool::{Spool, SpoolPosition};
 use super::topic_reader::TopicReader;
 use super::{SessionShared, lock, writer};
-use bytes::Bytes;
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
 use rusqlite::ffi;
@@ -20,7 +19,6 @@ use rusqlite::vtab::{
 };
 use rusqlite::{Error, Result};
 use std::borrow::Cow;
-use std::cell::Cell as Flag;
 use std::ffi::{CStr, c_int};
 use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Mutex};
@@ -37,38 +35,6 @@ const NEEDS_HEADERS: c_int = 1;
 
 fn module_error(reason: impl Into<String>) -> Error {
     Error::ModuleError(reason.into())
-}
-
-/// A record, as far as a query wants it.
-#[derive(Debug)]
-pub(super) struct RecordRow {
-    partition: i32,
-    offset: i64,
-    timestamp: i64,
-    key: Option<Bytes>,
-    value: Option<Bytes>,
-    headers: Option<String>,
-    /// Whether its value was checked for JSON.
-    is_json_checked: Flag<bool>,
-}
-
-impl RecordRow {
-    /// A row of what a record has.
-    pub fn new(
-        partition: i32,
-        offset: i64,
-        timestamp: i64,
-        key: Option<Bytes>,
-        value: Option<Bytes>,
-        headers: Option<String>,
-    ) -> RecordRow {
-        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: Flag::new(false) }
-    }
-
-    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> RecordRow {
-        let headers = if needs_headers { decoding::headers_to_json(&record.headers) } else { None };
-        RecordRow::new(partition, record.offset, record.timestamp, record.key, record.value, headers)
-    }
 }
 
 #[repr(C)]
@@ -239,10 +205,6 @@ impl TopicCursor {
         Ok((range, key))
     }
 
-    fn cell<'a>(&self, part: RecordPart, bytes: Option<&'a [u8]>) -> Cell<'a> {
-        bytes.map_or(Cell::Null, |bytes| self.shared.decoder.decode(&self.topic, part, bytes))
-    }
-
     fn fetch(&mut self) -> std::result::Result<(), String> {
         let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
@@ -306,9 +268,9 @@ unsafe impl VTabCursor for TopicCursor {
             0 => context.set_result(row.partition),
             1 => context.set_result(row.offset),
             2 => context.set_result(row.timestamp),
-            KEY_COLUMN => context.set_result(self.cell(RecordPart::Key, row.key.as_deref())),
+            KEY_COLUMN => context.set_result(self.shared.decoder.decode(RecordPart::Key, row.key.as_deref())),
             4 => {
-                let cell = self.cell(RecordPart::Value, row.value.as_deref());
+                let cell = self.shared.decoder.decode(RecordPart::Value, row.value.as_deref());
                 if self.shared.reads_json() && !row.is_json_checked.replace(true) {
                     decoding::check_json(&cell, &self.shared.monitor);
                 }

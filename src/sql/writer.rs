@@ -16,7 +16,6 @@ use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_with, largest_
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -145,15 +144,10 @@ enum WriterCommand {
 }
 
 /// Writes while a query runs. Dropped without [`finish`](RecordWriter::finish) it commits no more.
+#[derive(Debug)]
 pub(super) struct RecordWriter {
     commands: mpsc::Sender<WriterCommand>,
     task: JoinHandle<Result<u64, String>>,
-}
-
-impl fmt::Debug for RecordWriter {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Writer").finish_non_exhaustive()
-    }
 }
 
 impl RecordWriter {

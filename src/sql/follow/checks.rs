@@ -1,6 +1,7 @@
 //! Checks with SQLite's query plan whether a statement can process single records continuously.
 
 use super::super::QueryError;
+use super::super::statement::{PlanStep, query_plan, tokenize};
 use rusqlite::Connection;
 use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use std::collections::BTreeSet;
@@ -58,11 +59,8 @@ pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<StatementTable
 
 /// The tables that a statement's plan reads. SQLite does not ask the authorizer for one that is only compared by `using`.
 fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
-    let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
-    let steps =
-        plan.query_map([], |step| step.get::<_, String>("detail"))?.collect::<rusqlite::Result<Vec<String>>>()?;
-    let named = steps.iter().filter_map(|step| {
-        step.strip_prefix("SCAN ").or_else(|| step.strip_prefix("SEARCH "))?.split(' ').next().map(str::to_owned)
+    let named = query_plan(db, sql)?.into_iter().filter_map(|PlanStep { detail, .. }| {
+        detail.strip_prefix("SCAN ").or_else(|| detail.strip_prefix("SEARCH "))?.split(' ').next().map(str::to_owned)
     });
     // Other names are those that the statement itself gives.
     let is_table =
@@ -79,30 +77,15 @@ fn scanned_tables(db: &Connection, sql: &str) -> rusqlite::Result<Vec<String>> {
 
 /// Whether a statement has a word outside of brackets, quotes and comments.
 fn has_keyword(sql: &str, word: &str) -> bool {
-    let (mut depth, mut token, mut rest) = (0_u32, String::new(), sql);
-    while let Some(character) = rest.chars().next() {
-        let skipped = match character {
-            '\'' | '"' | '`' => rest[1..].find(character).map_or(rest.len(), |end| end + 2),
-            '-' if rest.starts_with("--") => rest.find('\n').unwrap_or(rest.len()),
-            '/' if rest.starts_with("/*") => rest.find("*/").map_or(rest.len(), |end| end + 2),
-            _ => character.len_utf8(),
-        };
-        if character.is_alphanumeric() || character == '_' {
-            token.push(character.to_ascii_lowercase());
-        } else {
-            if depth == 0 && token == word {
-                return true;
-            }
-            token.clear();
-        }
-        depth = match character {
-            '(' => depth + 1,
-            ')' => depth.saturating_sub(1),
+    let mut depth = 0_u32;
+    tokenize(sql).into_iter().any(|token| {
+        depth = match token {
+            "(" => depth + 1,
+            ")" => depth.saturating_sub(1),
             _ => depth,
         };
-        rest = &rest[skipped..];
-    }
-    depth == 0 && token == word
+        depth == 0 && token.eq_ignore_ascii_case(word)
+    })
 }
 
 /// Refuses a statement that needs more than one record of a stream at a time.
@@ -111,10 +94,7 @@ fn has_keyword(sql: &str, word: &str) -> bool {
 /// What needs state, and where that is done.
 pub fn validate_stateless(db: &Connection, sql: &str) -> Result<(), QueryError> {
     let refused = |what: &str| Err(QueryError::Query(format!("{what}: {STATEFUL_HINT}")));
-    let mut plan = db.prepare(&format!("explain query plan {sql}"))?;
-    let mut steps = plan.query([])?;
-    while let Some(step) = steps.next()? {
-        let detail: String = step.get("detail")?;
+    for PlanStep { detail, .. } in query_plan(db, sql)? {
         if detail.contains("TEMP B-TREE") {
             return refused(match detail.rsplit(' ').next() {
                 Some("BY") if detail.contains("GROUP") => "it groups",

@@ -3,9 +3,9 @@
 //! Not here: earlier values. A record is joined with the table in its present state.
 
 use super::super::SessionShared;
-use super::super::catalogue::{error_message, quote_identifier};
-use super::super::decoding::{self, Cell, RecordPart};
+use super::super::decoding::{self, RecordPart};
 use super::super::range::ScanRange;
+use super::super::statement::{error_message, quote_identifier};
 use super::super::topic_reader::OffsetBounds;
 use kafkarium_admin::net::ClientDriver;
 use kafkarium_admin::net::config::ConnectionConfig;
@@ -98,12 +98,11 @@ impl LookupTable {
 
     fn upsert(&self, db: &Connection, shared: &SessionShared, partition: i32, record: &Record) -> rusqlite::Result<()> {
         let table = quote_identifier(&self.topic);
-        let decode = |part, bytes| shared.decoder.decode(&self.topic, part, bytes);
-        let key = record.key.as_deref().map_or(Cell::Null, |bytes| decode(RecordPart::Key, bytes));
-        let Some(value) = &record.value else {
+        let key = shared.decoder.decode(RecordPart::Key, record.key.as_deref());
+        let Some(value) = record.value.as_deref() else {
             return db.prepare_cached(&format!("delete from temp.{table} where key = ?1"))?.execute([key]).map(drop);
         };
-        let value = decode(RecordPart::Value, value);
+        let value = shared.decoder.decode(RecordPart::Value, Some(value));
         let headers = decoding::headers_to_json(&record.headers);
         let row = params![partition, record.offset, record.timestamp, key, value, headers, self.topic];
         db.prepare_cached(&format!("replace into temp.{table} values (?1, ?2, ?3, ?4, ?5, ?6, ?7)"))?

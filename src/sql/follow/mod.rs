@@ -10,7 +10,7 @@ mod checks;
 mod group;
 mod lookup;
 
-use super::catalogue::quote_identifier;
+use super::statement::quote_identifier;
 use super::{Outbox, QueryError, SqlSession, lock};
 use group::{PollOutcome, TransactionalProcessor};
 use kafkarium_admin::topic_copy;
