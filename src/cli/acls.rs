@@ -6,13 +6,13 @@
 //! Not here: the requests (`kafkarium_admin::acls`).
 
 use super::exit::{CliError, CliResult};
+use super::input;
 use super::remote_args::RemoteArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use kafkarium_admin::acls;
 use kafkarium_command::AclCommand;
 use kafkarium_command::access::AclChange;
-use kafkarium_text::escape;
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 
 /// Arguments of `acls`.
 pub type AclsArgs = RemoteArgs<AclSubcommand>;
@@ -75,12 +75,8 @@ impl AclsArgs {
             // The command itself reports it.
             return Ok(());
         }
-        let mut out = escape::stderr();
-        writeln!(out, "Clients that need these ACLs are refused without them:\n{matching}")?;
-        write!(out, "Type yes to remove them: ")?;
-        out.flush()?;
-        let mut answer = String::new();
-        io::stdin().lock().read_line(&mut answer)?;
-        if answer.trim() == "yes" { Ok(()) } else { Err(CliError::failed("nothing was removed")) }
+        let question =
+            format!("Clients that need these ACLs are refused without them:\n{matching}\nType yes to remove them: ");
+        if input::confirm(&question)? { Ok(()) } else { Err(CliError::failed("nothing was removed")) }
     }
 }

@@ -12,6 +12,7 @@ use kafkarium_admin::Transport;
 use kafkarium_admin::client_config::clusters::ClustersFile;
 use kafkarium_admin::client_config::{ClientProperties, ConnectOptions};
 use kafkarium_admin::net::config::ConnectionConfig;
+use kafkarium_admin::reassignment::{self, Reassigner, ReassignmentOutcome};
 use kafkarium_admin::rights::{self, AccessRight};
 use kafkarium_admin::tcp_transport::TcpTransport;
 use kafkarium_client::RequestTarget;
@@ -25,6 +26,8 @@ use std::time::Duration;
 
 /// The `client.id` of the commands.
 const CLIENT_ID: &str = "kafkarium";
+/// The pause between two checks of the moves.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
@@ -229,31 +232,24 @@ impl ConnectionArgs {
             self.check_writable()?;
         }
         let mut remote = self.connect()?;
-        let (reply, rest) = match kafkarium_admin::reassignment::start(command, &mut remote) {
+        let (reply, rest) = match reassignment::start(command, &mut remote) {
             Some(started) => started,
             None => (kafkarium_admin::run(command, &mut remote).expect("a command for any cluster"), None),
         };
-        let failure = match (reply, format) {
-            (Reply::Done { text, .. }, OutputFormat::Text) => output::print_text(&text).map(|()| None)?,
-            (Reply::Done { data, .. }, OutputFormat::Json) => output::print_json(&data).map(|()| None)?,
-            (Reply::Failed { reason, exit_code }, _) => Some((ExitStatus::from_code(exit_code), reason)),
+        let failure = match reply {
+            Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
+            Reply::Failed { reason, exit_code } => Some(CliError::new(ExitStatus::from_code(exit_code), reason)),
         };
-        if failure.is_none()
-            && rest.is_none()
-            && command.reassign_options().is_none()
-            && !matches!(command, Command::Reassign(_))
-        {
-            kafkarium_admin::reassignment::stale_throttles_note(&mut remote)
-                .iter()
-                .for_each(|left| output::print_notice(left));
-        }
         let Some(mover) = rest else {
-            return failure.map_or(Ok(()), |(exit, reason)| Err(CliError::new(exit, reason)));
+            if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
+                reassignment::stale_throttles_note(&mut remote).iter().for_each(|left| output::print_notice(left));
+            }
+            return failure.map_or(Ok(()), Err);
         };
         // Some partitions move all the same.
-        failure.iter().for_each(|(_, reason)| output::print_notice(reason));
-        super::moves::await_moves(mover, &mut remote)?;
-        failure.map_or(Ok(()), |(exit, _)| Err(CliError::new(exit, "")))
+        failure.iter().for_each(|failure| output::print_notice(&failure.reason));
+        await_moves(mover, &mut remote)?;
+        failure.map_or(Ok(()), |failure| Err(CliError::new(failure.exit, "")))
     }
 
     /// A client's failure, with the right that is missing by its name if it is one.
@@ -303,5 +299,48 @@ impl ConnectionArgs {
         }
         let servers = self.resolved.get().map(|resolved| resolved.access.bootstrap_servers()).unwrap_or_default();
         CliError::new(ExitStatus::Unreachable, format!("no broker answers at {servers}: {reason}"))
+    }
+}
+
+/// Waits until all moves have ended, and prints the progress to standard error.
+///
+/// The process can end at any time. Moves in progress still complete, and the same command moves the rest.
+fn await_moves(mut mover: Reassigner, transport: &mut dyn Transport) -> CliResult {
+    let mut reported = None;
+    let mut polls = 0_u32;
+    loop {
+        let progress = mover.progress();
+        if !mover.is_watching() && reported != Some(progress) {
+            reported = Some(progress);
+            output::print_notice(&progress.to_string());
+        }
+        if let [first, ..] = mover.still_throttled_brokers() {
+            output::print_notice(&format!(
+                "broker {first} is down and keeps its throttle: `reassign list` removes it later"
+            ));
+        }
+        if mover.removed_stale_throttles() {
+            output::print_notice("an earlier move had left its throttles: they are removed");
+        }
+        match &mover.outcome {
+            Some(ReassignmentOutcome::Done) => return Ok(()),
+            Some(ReassignmentOutcome::Cancelled) => {
+                return Err(CliError::failed("the moves were called off"));
+            }
+            Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
+            None if mover.waits_for_others() => {
+                output::print_notice(
+                    "others move partitions still: `reassign list` removes throttles once they have ended",
+                );
+                return Ok(());
+            }
+            None => {}
+        }
+        // Most often there is nothing to tidy up after moves that were called off.
+        if !mover.is_watching() || polls > 0 {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        polls += 1;
+        mover = mover.poll(transport);
     }
 }

@@ -6,14 +6,13 @@
 //! Not here: the format of the files.
 
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::output;
+use super::{input, output};
+use bytesize::ByteSize;
 use clap::{Args, Subcommand};
 use kafkarium_cluster::data_dir::{self, DataDir, DataDirError};
 use kafkarium_cluster::options::DataLocation;
-use kafkarium_command::values::ByteSize;
-use kafkarium_text::escape;
 use std::fs;
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 /// Arguments of `data`.
@@ -80,15 +79,12 @@ fn open_existing(folder: &Path) -> Result<DataDir, CliError> {
 
 fn reset(data_dir: &DataDir, yes: bool) -> CliResult {
     let size = ByteSize(files_below(data_dir.folder()).iter().map(|(_, bytes)| bytes).sum());
-    let what = format!("everything in {} ({})", data_dir.folder().display(), bytesize::ByteSize(size.0));
+    let what = format!("everything in {} ({size})", data_dir.folder().display());
     if !yes {
         if !io::stdin().is_terminal() {
             return Err(CliError::usage(format!("this deletes {what}: confirm with --yes")));
         }
-        write!(escape::stderr(), "Delete {what}? Type yes: ")?;
-        let mut answer = String::new();
-        io::stdin().lock().read_line(&mut answer)?;
-        if answer.trim() != "yes" {
+        if !input::confirm(&format!("Delete {what}? Type yes: "))? {
             return Err(CliError::failed("nothing was deleted"));
         }
     }
@@ -109,18 +105,9 @@ fn compact(data_dir: &DataDir) -> CliResult {
         drop(database);
         let now = fs::metadata(&path).map_err(|error| failed(&error))?.len();
         (before, after, count) = (before + bytes, after + now, count + 1);
-        output::print_notice(&format!(
-            "{}: {} to {}",
-            path.display(),
-            bytesize::ByteSize(bytes),
-            bytesize::ByteSize(now)
-        ));
+        output::print_notice(&format!("{}: {} to {}", path.display(), ByteSize(bytes), ByteSize(now)));
     }
-    output::print_text(&format!(
-        "{count} files: {} before, {} after",
-        bytesize::ByteSize(before),
-        bytesize::ByteSize(after)
-    ))
+    output::print_text(&format!("{count} files: {} before, {} after", ByteSize(before), ByteSize(after)))
 }
 
 /// Every file below a folder with its size; links are not followed.

@@ -5,12 +5,12 @@
 //!
 //! Not here: the requests (`kafkarium_admin::groups`) and the file (`offsets_file`).
 
-use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::offsets_file;
 use super::output::{self, OutputFormat};
-use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, Subcommand, value_parser};
+use super::remote_args::RemoteArgs;
+use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
 use kafkarium_admin::groups::offsets;
 use kafkarium_command::GroupCommand;
 use kafkarium_command::values::StartPosition;
@@ -18,21 +18,11 @@ use serde_json::json;
 use std::path::PathBuf;
 
 /// Arguments of `group`.
-#[derive(Debug, Args)]
-pub struct GroupArgs {
-    #[command(flatten)]
-    cluster: ConnectionArgs,
-    /// The format of the result
-    #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, global = true)]
-    #[arg(help_heading = "Output")]
-    output: OutputFormat,
-    /// What to do.
-    #[command(subcommand)]
-    verb: GroupSubcommand,
-}
+pub type GroupArgs = RemoteArgs<GroupSubcommand>;
 
+/// A command of the language, or one of those that only a command line has.
 #[derive(Debug)]
-enum GroupSubcommand {
+pub enum GroupSubcommand {
     /// One of the command language.
     Language(GroupCommand),
     /// `reset GROUP --from-file FILE`.
@@ -114,11 +104,9 @@ impl FromArgMatches for GroupSubcommand {
 impl GroupArgs {
     /// Runs the subcommand.
     pub fn run(&self) -> CliResult {
-        let changes = match &self.verb {
-            GroupSubcommand::ResetFromFile { execute, .. } | GroupSubcommand::ResetAll { execute, .. } => *execute,
-            GroupSubcommand::Language(_) | GroupSubcommand::Export { .. } => false,
-        };
-        if changes {
+        if let GroupSubcommand::ResetFromFile { execute: true, .. } | GroupSubcommand::ResetAll { execute: true, .. } =
+            self.verb
+        {
             self.cluster.check_writable()?;
         }
         let reply = match &self.verb {

@@ -1,13 +1,13 @@
-//! Reads text files, and writes them back in their original encoding.
+//! Reads text files, and writes them back in their original encoding. Asks for confirmations.
 //!
 //! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
 use super::exit::{CliError, ExitStatus};
 pub use kafkarium_text::{DecodingReader, as_utf8};
 
-use kafkarium_text::Encoding;
+use kafkarium_text::{Encoding, escape};
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::Path;
 
 /// Opens a file to be read.
@@ -19,6 +19,17 @@ pub fn open(path: &Path) -> Result<File, CliError> {
         let exit = if error.kind() == io::ErrorKind::NotFound { ExitStatus::NoInput } else { ExitStatus::Io };
         CliError::at_path(exit, path, error)
     })
+}
+
+/// Prints a question to standard error, and returns whether the answer on standard input is `yes`.
+///
+/// # Errors
+/// If one of the streams fails.
+pub fn confirm(question: &str) -> io::Result<bool> {
+    escape::stderr().write_all(question.as_bytes())?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(answer.trim() == "yes")
 }
 
 /// A whole file of text.

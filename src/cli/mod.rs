@@ -2,7 +2,7 @@
 //!
 //! Invariants: results go to standard output, messages to standard error. The commands of `ctl` are those of the command language.
 //!
-//! Not here: what a command does. Each command has a file of its own.
+//! Not here: what a command does. Each command has a file of its own, or is one of `remote_args`.
 
 mod acls;
 mod attach;
@@ -45,7 +45,6 @@ mod signals;
 pub mod sim;
 mod sql;
 mod status;
-mod topics;
 mod up;
 mod users;
 pub mod version;
@@ -55,7 +54,10 @@ mod world;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use exit::{CliResult, ExitStatus};
-use kafkarium_command::{ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
+use kafkarium_command::{
+    Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, ReassignCommand, TopicCommand,
+    TransactionCommand,
+};
 use kafkarium_text::escape;
 use remote_args::RemoteArgs;
 use std::ffi::OsString;
@@ -90,13 +92,13 @@ enum CliCommand {
     Ctl(ctl::CtlArgs),
     /// List, describe, create, alter and delete topics
     #[command(visible_alias = "topic")]
-    Topics(topics::TopicsArgs),
+    Topics(RemoteArgs<TopicCommand>),
     /// Spread partitions evenly over the brokers and racks
     Spread(moves::SpreadArgs),
     /// Move all leaders and replicas off a running broker
     Drain(moves::DrainArgs),
     /// Move partitions, show the moves in progress, cancel moves
-    Reassign(moves::ReassignArgs),
+    Reassign(RemoteArgs<ReassignCommand>),
     /// List, describe, reset, export and delete consumer groups
     #[command(visible_alias = "groups")]
     Group(group::GroupArgs),
@@ -152,18 +154,18 @@ impl CliCommand {
             CliCommand::Attach(attach) => attach.run(),
             CliCommand::Status(status) => status.run(),
             CliCommand::Ctl(ctl) => ctl.run(),
-            CliCommand::Topics(topics) => topics.run(),
+            CliCommand::Topics(topics) => topics.run_as(Command::Topic),
             CliCommand::Spread(spread) => spread.run(),
             CliCommand::Drain(drain) => drain.run(),
-            CliCommand::Reassign(reassign) => reassign.run(),
+            CliCommand::Reassign(reassign) => reassign.run_as(Command::Reassign),
             CliCommand::Group(group) => group.run(),
-            CliCommand::Config(config) => config.run(),
-            CliCommand::Elect(elect) => elect.run(),
-            CliCommand::Quorum(quorum) => quorum.run(),
+            CliCommand::Config(config) => config.run_as(Command::Config),
+            CliCommand::Elect(elect) => elect.run_as(Command::Elect),
+            CliCommand::Quorum(quorum) => quorum.run_as(Command::Quorum),
             CliCommand::Acls(acls) => acls.run(),
             CliCommand::Users(users) => users.run(),
-            CliCommand::Quotas(quotas) => quotas.run(),
-            CliCommand::Transaction(transaction) => transaction.run(),
+            CliCommand::Quotas(quotas) => quotas.run_as(Command::Quota),
+            CliCommand::Transaction(transaction) => transaction.run_as(Command::Transaction),
             CliCommand::Produce(produce) => produce.run(),
             CliCommand::Consume(consume) => consume.run(),
             CliCommand::Sql(sql) => sql.run(),

@@ -17,7 +17,7 @@ use kafkarium_schemas::cache::{SchemaCache, SchemaSerializer};
 use kafkarium_text::{OrderedFields, from_hex};
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 /// How input is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
@@ -250,10 +250,6 @@ fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
     digits.and_then(|digits| from_hex(&digits)).ok_or_else(|| "not hexadecimal".to_owned())
 }
 
-fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// A part of a record that `consume` shows beside the value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum RecordField {
@@ -296,39 +292,34 @@ pub fn to_text(record: &ConsumerRecord, parts: &[RecordField], separator: &str) 
 /// A record as a JSON object. With `schemas` key and value are decoded; bytes that do not fit stay, with the reason
 /// beside them.
 pub fn to_json(record: &ConsumerRecord, schemas: Option<&SchemaCache>) -> Value {
-    let mut object = Map::new();
-    object.insert("topic".to_owned(), json!(record.partition.topic));
-    object.insert("partition".to_owned(), json!(record.partition.partition));
-    object.insert("offset".to_owned(), json!(record.record.offset));
-    object.insert("timestamp".to_owned(), json!(record.record.timestamp));
-    object.insert("leader_epoch".to_owned(), json!(record.leader_epoch));
+    let mut object = json!({
+        "topic": record.partition.topic, "partition": record.partition.partition, "offset": record.record.offset,
+        "timestamp": record.record.timestamp, "leader_epoch": record.leader_epoch,
+    });
     for (name, bytes) in [("key", &record.record.key), ("value", &record.record.value)] {
-        match schemas.zip(bytes.as_ref()).and_then(|(schemas, bytes)| schemas.decode(bytes)) {
-            Some(Ok(text)) => drop(object.insert(name.to_owned(), json!(text))),
+        let bytes = bytes.as_deref();
+        let text = match schemas.zip(bytes).and_then(|(schemas, bytes)| schemas.decode(bytes)) {
+            Some(Ok(text)) => Some(json!(text)),
             Some(Err(reason)) => {
-                object.insert(format!("{name}_hex"), json!(to_hex(bytes.as_deref().unwrap_or_default())));
-                object.insert(format!("{name}_error"), json!(reason));
+                object[format!("{name}_error")] = json!(reason);
+                None
             }
-            None => put_bytes(&mut object, name, bytes.as_ref()),
+            None => bytes.map(std::str::from_utf8).transpose().ok().map(|text| json!(text)),
+        };
+        match text {
+            Some(text) => object[name] = text,
+            None => object[format!("{name}_hex")] = json!(hex::encode(bytes.unwrap_or_default())),
         }
     }
     if !record.record.headers.is_empty() {
         let pair = |(name, value): &(String, Option<Bytes>)| match value.as_deref().map(std::str::from_utf8) {
             None => json!([name, null]),
             Some(Ok(text)) => json!([name, text]),
-            Some(Err(_)) => json!([name, {"hex": to_hex(value.as_deref().unwrap_or_default())}]),
+            Some(Err(_)) => json!([name, {"hex": hex::encode(value.as_deref().unwrap_or_default())}]),
         };
-        object.insert("headers".to_owned(), record.record.headers.iter().map(pair).collect());
+        object["headers"] = record.record.headers.iter().map(pair).collect();
     }
-    Value::Object(object)
-}
-
-fn put_bytes(object: &mut Map<String, Value>, name: &str, bytes: Option<&Bytes>) {
-    match bytes.map(|bytes| std::str::from_utf8(bytes)) {
-        None => object.insert(name.to_owned(), Value::Null),
-        Some(Ok(text)) => object.insert(name.to_owned(), json!(text)),
-        Some(Err(_)) => object.insert(format!("{name}_hex"), json!(to_hex(bytes.map_or(&[], |bytes| &bytes[..])))),
-    };
+    object
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! Commands of `kafkarium` whose subcommands are those of the command language, for any Kafka-compatible cluster:
-//! `config`, `elect`, `quorum`, `transaction`, `quotas`.
+//! `topics`, `config`, `reassign`, `elect`, `quorum`, `transaction`, `quotas`.
 //!
 //! Not here: the requests (`kafkarium_admin`).
 
@@ -7,7 +7,7 @@ use super::connection::ConnectionArgs;
 use super::exit::CliResult;
 use super::output::OutputFormat;
 use clap::{Args, Subcommand};
-use kafkarium_command::{Command, ConfigCommand, ElectCommand, QuorumCommand, QuotaCommand, TransactionCommand};
+use kafkarium_command::Command;
 
 /// The arguments of such a noun.
 #[derive(Debug, Args)]
@@ -23,31 +23,9 @@ pub struct RemoteArgs<V: Subcommand> {
     pub(super) verb: V,
 }
 
-/// A verb that is a command of the language.
-pub trait IntoCommand: Subcommand + Clone {
-    fn into_command(self) -> Command;
-}
-
-macro_rules! impl_into_command {
-    ($($verb:ident is $command:ident,)+) => {
-        $(impl IntoCommand for $verb {
-            fn into_command(self) -> Command {
-                Command::$command(self)
-            }
-        })+
-    };
-}
-impl_into_command! {
-    ConfigCommand is Config,
-    ElectCommand is Elect,
-    QuorumCommand is Quorum,
-    QuotaCommand is Quota,
-    TransactionCommand is Transaction,
-}
-
-impl<V: IntoCommand> RemoteArgs<V> {
-    /// Runs the subcommand.
-    pub fn run(&self) -> CliResult {
-        self.cluster.execute(&self.verb.clone().into_command(), self.output)
+impl<V: Subcommand + Clone> RemoteArgs<V> {
+    /// Runs the subcommand, which `noun` makes a command of the language.
+    pub fn run_as(&self, noun: fn(V) -> Command) -> CliResult {
+        self.cluster.execute(&noun(self.verb.clone()), self.output)
     }
 }

@@ -1,6 +1,6 @@
 //! JSON of records as users write it: fields in their order, repeated names too, and each value with its own spelling.
 //!
-//! Not here: JSON as a value (`schemas/json.rs`).
+//! `serde_json` parses the text. Not here: JSON as a value (`schemas/json.rs`).
 
 use bytes::Bytes;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
@@ -32,12 +32,7 @@ impl<'de> Deserialize<'de> for OrderedFields<'de> {
 
 /// The bytes of hexadecimal digits; `None` if the text contains anything else.
 pub fn from_hex(digits: &str) -> Option<Bytes> {
-    let digit = |sign: u8| char::from(sign).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let byte = |pair: &[u8]| match pair {
-        [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
-        _ => None,
-    };
-    digits.as_bytes().chunks(2).map(byte).collect::<Option<Vec<u8>>>().map(Bytes::from)
+    hex::decode(digits).ok().map(Bytes::from)
 }
 
 #[cfg(test)]

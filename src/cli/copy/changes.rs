@@ -17,7 +17,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{Command, Reply, TopicCommand};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -132,8 +132,8 @@ pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
 
 /// Observes the topics of the source until it is dropped, and ends the copy when there is more to copy.
 pub struct SourceWatcher {
-    over: Arc<(Mutex<bool>, Condvar)>,
-    thread: Option<JoinHandle<()>>,
+    /// The thread, and the channel whose end stops it; `None` if the copy does not follow.
+    thread: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
 }
 
 impl SourceWatcher {
@@ -145,37 +145,31 @@ impl SourceWatcher {
         is_ending: &Arc<AtomicBool>,
     ) -> Result<SourceWatcher, CliError> {
         copy.changes.on_copy_started(plan, is_ending);
-        let over = Arc::new((Mutex::new(false), Condvar::new()));
-        let mut watch = SourceWatcher { over: Arc::clone(&over), thread: None };
         if !copy.follow {
-            return Ok(watch);
+            return Ok(SourceWatcher { thread: None });
         }
         let (mut remote, changes) = (from.transport()?, Arc::clone(&copy.changes));
         let (known, patterns) = (plan.topics.clone(), copy.topics.clone());
         let is_selected = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name));
+        let (stop, stopped) = mpsc::channel();
         let poll = move || {
-            let mut is_over = lock(&over.0);
-            while !*is_over {
-                is_over = over.1.wait_timeout(is_over, POLL_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
+            while stopped.recv_timeout(POLL_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
                 // The next attempt may succeed; the copy itself reports that it waits.
-                if !*is_over
-                    && topic_copy::describe_cluster(&mut remote)
-                        .is_ok_and(|source| has_changed(&known, &source, &is_selected))
-                {
+                let source = topic_copy::describe_cluster(&mut remote);
+                if source.is_ok_and(|source| has_changed(&known, &source, &is_selected)) {
                     return changes.request_restart();
                 }
             }
         };
-        watch.thread = Some(std::thread::Builder::new().name("topics".to_owned()).spawn(poll)?);
-        Ok(watch)
+        let thread = std::thread::Builder::new().name("topics".to_owned()).spawn(poll)?;
+        Ok(SourceWatcher { thread: Some((stop, thread)) })
     }
 }
 
 impl Drop for SourceWatcher {
     fn drop(&mut self) {
-        *lock(&self.over.0) = true;
-        self.over.1.notify_all();
-        if let Some(thread) = self.thread.take() {
+        if let Some((stop, thread)) = self.thread.take() {
+            drop(stop);
             let _ = thread.join();
         }
     }

@@ -151,14 +151,11 @@ impl CopyArgs {
         clusters.to.check_writable()?;
         let plan = CopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
-        let mut lock = None;
-        if !self.dry_run {
-            lock = Some(CopyLock::acquire(&plan, &clusters.to)?);
-        }
+        let lock = (!self.dry_run).then(|| CopyLock::acquire(&plan, &clusters.to)).transpose()?;
         let notes = stored_progress(&plan, &clusters.to)?;
         let progress = plan.progress(&notes);
         if !self.append {
-            plan.check_target_empty(&progress, &self.changes, &clusters.to)?;
+            plan.check_target_empty(&progress, self, &clusters.to)?;
         }
         let Some(lock) = lock else { return self.print_dry_run(&plan, &progress, &groups) };
         create_topics(&plan, &clusters.to)?;

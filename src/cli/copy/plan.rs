@@ -3,7 +3,6 @@
 //! Not here: the creation of topics, and the copy itself.
 
 use super::CopyArgs;
-use super::changes::SourceChanges;
 use super::patterns::NamePattern;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
@@ -145,7 +144,7 @@ impl CopyPlan {
     pub fn check_target_empty(
         &self,
         progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
-        changes: &SourceChanges,
+        copy: &CopyArgs,
         to: &ConnectionArgs,
     ) -> Result<(), CliError> {
         let target: Vec<String> =
@@ -162,7 +161,7 @@ impl CopyPlan {
         };
         let found: BTreeSet<String> = self.partitions().filter(has_others).map(|(_, at, _)| at.topic).collect();
         // A recreated topic continues after the records of the previous one.
-        let found: Vec<String> = found.into_iter().filter(|topic| !changes.has_copied(topic)).collect();
+        let found: Vec<String> = found.into_iter().filter(|topic| !copy.changes.has_copied(topic)).collect();
         if found.is_empty() {
             return Ok(());
         }

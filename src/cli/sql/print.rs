@@ -40,10 +40,6 @@ impl<'a> ResultOutput<'a> {
     }
 }
 
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 pub(super) fn print_written(records: u64) {
     output::print_notice(&format!("{} written.", pluralize(usize::try_from(records).unwrap_or(usize::MAX), "record")));
 }
@@ -147,7 +143,7 @@ fn row_to_json(columns: &[String], cells: &[ValueRef<'_>]) -> String {
             format!("{}:{}", text(name), text(&String::from_utf8_lossy(bytes)))
         }
         ValueRef::Text(bytes) | ValueRef::Blob(bytes) => {
-            format!("{}:{}", text(&format!("{name}_hex")), text(&hex(bytes)))
+            format!("{}:{}", text(&format!("{name}_hex")), text(&hex::encode(bytes)))
         }
     };
     format!("{{{}}}", columns.iter().zip(cells).map(field).collect::<Vec<_>>().join(","))
