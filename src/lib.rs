@@ -1,6 +1,7 @@
-//! kafkarium: a real multi-broker, Kafka-compatible cluster in one process, shown in the terminal.
+//! A Kafka-compatible cluster of real brokers in one process, for tests that inject faults.
 //!
-//! For tests in Rust there are [`Cluster`] and the module [`kit`]. Everything else is internal to the program.
+//! [`Cluster`] starts the brokers on free ports, without Docker or Java, and any Kafka client can connect to them. A test
+//! kills brokers or cuts links, and then checks that no acknowledged record is lost:
 //!
 //! ```
 //! use kafkarium::Cluster;
@@ -13,6 +14,9 @@
 //! assert_eq!(kafka.ledger("orders")?.lost, 0);
 //! # Ok::<(), kafkarium::kit::Error>(())
 //! ```
+//!
+//! The module [`kit`] has the options, the faults and the errors. These two are the whole library: the crates named
+//! `kafkarium-…` are internal to the program `kafkarium`, which shows such a cluster in the terminal.
 #![forbid(unsafe_code)]
 // Banned in the pure core, whose modules deny them; everyone else may use clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]

@@ -1,13 +1,26 @@
-//! A cluster of real brokers in a Rust test, with faults: [`Cluster`].
+//! A cluster of real brokers in a Rust test, with faults.
+//!
+//! [`Cluster::start`] starts three brokers, and [`Cluster::builder`] any other cluster. The code under test connects to
+//! [`Cluster::bootstrap`] with its usual Kafka client.
+//!
+//! | to | call |
+//! |---|---|
+//! | inject a fault until its [`Fault`] is dropped | [`Cluster::killed`], [`Cluster::suspended`], [`Cluster::cut`], [`Cluster::delayed`] |
+//! | lose one message, or restart brokers | [`Cluster::drop_next`], [`Cluster::restart`] |
+//! | inject random faults | [`Cluster::chaos`] |
+//! | wait for a state, or count lost records | [`Cluster::wait`], [`Cluster::ledger`] |
+//! | run any command of `kafkarium ctl` | [`Cluster::run`] |
+//! | find out why a test has failed | [`Cluster::facts`], [`Cluster::keep`] |
 //!
 //! Every method returns when its effect is complete. In async code it blocks the thread of its caller, so a test whose spawned tasks have to continue
 //! meanwhile needs `#[tokio::test(flavor = "multi_thread")]`.
 //!
-//! Invariants: clusters in one process or in several do not affect each other. Nothing remains of a cluster when [`Cluster`] is dropped or its
-//! process is killed.
+//! Clusters in one process or in several do not affect each other, so tests can run in parallel. Nothing remains of a cluster when its [`Cluster`]
+//! is dropped or its process is killed.
 //!
 //! The kits for other languages have the same methods.
 #![forbid(unsafe_code)]
+#![warn(missing_docs)]
 // Only the pure core bans clocks, threads and hash tables.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -32,7 +45,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+#[doc(inline)]
 pub use kafkarium_cluster::options::Durability;
+#[doc(inline)]
 pub use kafkarium_engine::config::Timing;
 
 /// How long brokers may take to start; on an idle machine it is a tenth of a second.
@@ -80,6 +95,7 @@ pub enum Error {
     /// A partition has no leader, so it is unknown whether its records are lost.
     #[error("{unchecked} of {acked} records of {topic} cannot be looked for")]
     Unchecked {
+        /// The topic.
         topic: String,
         /// Records that were acknowledged.
         acked: u64,
@@ -99,9 +115,9 @@ pub enum Error {
 /// The result of a command.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Answer {
-    /// The result as text.
+    /// The output, as `kafkarium ctl` prints it.
     pub text: String,
-    /// The same for programs; `null` if the command has no data.
+    /// The same as JSON; `null` if the command has no data.
     pub data: Value,
 }
 
@@ -114,15 +130,26 @@ pub struct Ledger {
     pub lost: u64,
 }
 
-/// The options of a cluster. The default is three brokers with short timeouts that keep records in memory.
+/// The options of a cluster, from [`Cluster::builder`]. The default is three brokers with short timeouts that keep records in memory.
+///
+/// ```no_run
+/// # use kafkarium_kit::Cluster;
+/// let kafka = Cluster::builder().brokers(5).setting("min.insync.replicas", 3).start()?;
+/// # Ok::<(), kafkarium_kit::Error>(())
+/// ```
 #[derive(Debug, Clone)]
 #[must_use = "`start` starts it"]
 pub struct Builder {
     options: ClusterOptions,
 }
 
-/// A running cluster, which stops when it is dropped. It prints its last events if the test panics or a command has
-/// failed. A panic also saves a recording.
+/// A running cluster in this process, which stops when it is dropped.
+///
+/// If the test panics or a method has returned an error, dropping prints [the last events](Cluster::facts) to standard error. After a panic it also
+/// [saves a recording](Cluster::keep) under the test's name.
+///
+/// # Panics
+/// Methods do their work on a thread of their own. They panic if the operating system refuses that thread, and pass on its panics.
 pub struct Cluster {
     bootstrap: String,
     /// The last fact of its start.
@@ -162,41 +189,41 @@ pub struct Chaos<'a> {
 }
 
 impl Builder {
-    /// How many brokers, 1 to 9.
-    pub fn brokers(mut self, count_ledger: u8) -> Builder {
-        self.options.brokers = count_ledger;
+    /// Sets the number of brokers, 1 to 9. The default is 3.
+    pub fn brokers(mut self, count: u8) -> Builder {
+        self.options.brokers = count;
         self
     }
 
-    /// [`Timing::Kafka`] for tests that depend on Kafka's own timeouts.
+    /// Sets the timeouts. With the default, [`Timing::Lab`], a failover takes less than a second; [`Timing::Kafka`] has Kafka's own.
     pub fn timing(mut self, timing: Timing) -> Builder {
         self.options.timing = timing;
         self
     }
 
-    /// When a record counts as written; faults of disks need [`Durability::Process`].
+    /// Sets when a record counts as written. The default is [`Durability::Memory`]; faults of disks need [`Durability::Process`].
     pub fn durability(mut self, durability: Durability) -> Builder {
         self.options.durability = durability;
         self
     }
 
-    /// A setting of the brokers by Kafka's name, as `"min.insync.replicas"`.
+    /// Sets a configuration of all brokers, with Kafka's name and unit: `.setting("log.retention.ms", 60_000)`. [`Builder::start`] checks it.
     pub fn setting(mut self, key: impl Into<String>, value: impl Display) -> Builder {
         self.options.settings.push(Setting { key: key.into(), value: value.to_string() });
         self
     }
 
-    /// Gives each broker a port with TLS, logins and rights beside the plain one: [`Cluster::secured`] has what clients need there.
+    /// Gives each broker a second listener with TLS, logins and ACLs. [`Cluster::secured`] returns what clients need for it.
     pub fn secure(mut self) -> Builder {
         self.options.is_secure = true;
         self.options.listeners = vec![ListenerOptions::secure(None, 0)];
         self
     }
 
-    /// Starts it on free ports, and waits until it takes records.
+    /// Starts the cluster on free ports, and waits until it accepts records.
     ///
     /// # Errors
-    /// [`Error::Start`] with what is wrong with a setting, or what the operating system refuses.
+    /// [`Error::Start`] if an option is invalid, the operating system refuses a port or a folder, or the brokers are not ready within 60 seconds.
     pub fn start(self) -> Result<Cluster, Error> {
         on_own_thread(|| self.start_blocking()).map_err(Error::Start)
     }
@@ -221,80 +248,107 @@ impl Builder {
 }
 
 impl Cluster {
-    /// Starts three brokers on free ports, and waits until they take records.
+    /// Starts three brokers on free ports, and waits until they accept records.
     ///
     /// # Errors
-    /// [`Error::Start`] if the operating system refuses.
+    /// [`Error::Start`] if the operating system refuses a port or a folder, or the brokers are not ready within 60 seconds.
     pub fn start() -> Result<Cluster, Error> {
         Cluster::builder().start()
     }
 
-    /// For another cluster: `Cluster::builder().brokers(5).start()`.
+    /// Returns the default options, to change them before the start.
     pub fn builder() -> Builder {
         let (data_location, durability) = (DataLocation::Ephemeral, Durability::Memory);
         Builder { options: ClusterOptions { first_port: 0, data_location, durability, ..ClusterOptions::default() } }
     }
 
-    /// The bootstrap servers, as clients want them.
+    /// The value of `bootstrap.servers` for clients: `HOST:PORT` of each broker, separated by commas.
     pub fn bootstrap(&self) -> &str {
         &self.bootstrap
     }
 
-    /// The secured bootstrap servers, and the folder with the settings of the users `admin`, `app` and `reader` for each kind of client: `None`
-    /// unless it was started with [`Builder::secure`].
+    /// The bootstrap servers with TLS, and the folder with client configurations for the users `admin`, `app` and `reader`. `None` without
+    /// [`Builder::secure`].
     pub fn secured(&self) -> Option<(String, PathBuf)> {
         self.running().live.secure_endpoint()
     }
 
-    /// Makes a topic; each partition has a replica on every broker, up to three.
+    /// Creates a topic. Each partition has a replica on every broker, up to three.
     ///
     /// # Errors
-    /// [`Error::Refused`], as for every word without errors of its own.
+    /// [`Error::Refused`] if the topic exists, its name is invalid, or `partitions` is 0.
     pub fn topic(&self, name: &str, partitions: u32) -> Result<(), Error> {
         self.run(&format!("topic create {name} --partitions {partitions}")).map(drop)
     }
 
-    /// Kills brokers (`2`, `"leader of orders-0"`, `"controller"`), and starts them again afterwards.
+    /// Kills brokers, like `kill -9`, and starts them again when the fault ends.
+    ///
+    /// `brokers_spec` is an id (`2`), several (`"1 3"`), or a role: `"leader of orders-0"`, `"controller"`, `"coordinator of billing"`.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if there is no such broker.
     pub fn killed(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
         let brokers = self.run_for_brokers(&format!("kill {brokers_spec}"))?;
         Ok(self.fault_until(format!("start {brokers}")))
     }
 
-    /// Lets brokers hang meanwhile: connected, and silent.
+    /// Suspends brokers, like `SIGSTOP`, until the fault ends: their connections stay open, and they do not respond. `brokers_spec` is as in
+    /// [`Cluster::killed`].
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if there is no such broker.
     pub fn suspended(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
         let brokers = self.run_for_brokers(&format!("suspend {brokers_spec}"))?;
         Ok(self.fault_until(format!("resume {brokers}")))
     }
 
-    /// Loses meanwhile everything that is sent over a link: `"1 clients"`, `"1 2,3"`.
+    /// Drops everything that is sent over a link, until the fault ends. The end removes every fault of that link.
+    ///
+    /// `link` names both sides: `"1 2"`, `"1 2,3"`, `"1 clients"`, or `"1 to 2"` for one direction.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if there is no such link.
     pub fn cut(&self, link: &str) -> Result<Fault<'_>, Error> {
         self.run(&format!("link cut {link}"))?;
         Ok(self.fault_until(format!("link heal {link}")))
     }
 
-    /// Delivers meanwhile everything that is sent over a link so much later.
+    /// Delays everything that is sent over a link, in whole milliseconds, until the fault ends. `link` and the end are as in [`Cluster::cut`].
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if there is no such link.
     pub fn delayed(&self, link: &str, by: Duration) -> Result<Fault<'_>, Error> {
         self.run(&format!("link delay {link} {}ms", by.as_millis()))?;
         Ok(self.fault_until(format!("link heal {link}")))
     }
 
-    /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`.
+    /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`. A request whose response is dropped has been executed.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if `message` has another form or names no API.
     pub fn drop_next(&self, message: &str) -> Result<(), Error> {
         self.run(&format!("drop next {message}")).map(drop)
     }
 
-    /// Stops brokers in order and starts them again, one after the other.
+    /// Restarts brokers one after the other, each with a controlled shutdown. `brokers_spec` is as in [`Cluster::killed`].
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if there is no such broker, or one does not start again.
     pub fn restart(&self, brokers_spec: impl Display) -> Result<(), Error> {
         self.run(&format!("restart {brokers_spec}")).map(drop)
     }
 
-    /// Ends every fault, and starts what is down.
+    /// Removes every fault, and starts every broker that is down.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if a broker does not start again.
     pub fn heal(&self) -> Result<(), Error> {
         self.run("heal").map(drop)
     }
 
-    /// Injects random faults, one at a time, until the result is dropped; then heals everything. A seed injects the same faults again in
-    /// the same order: `chaos(4711)`. With `chaos(None)` one is drawn, which the report of a failed test has.
+    /// Injects random faults, one at a time, until the result is dropped or an hour has passed. Then it heals them all.
+    ///
+    /// A seed injects the same faults in the same order: `chaos(4711)`. `chaos(None)` chooses one, which the report of a failed test shows.
     pub fn chaos(&self, seed: impl Into<Option<u64>>) -> Chaos<'_> {
         let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
         self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
@@ -303,27 +357,26 @@ impl Cluster {
         Chaos { cluster: self, line, chaos_thread: Some(thread::spawn(move || live.execute(command))) }
     }
 
-    /// Waits until something is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`.
+    /// Waits until a condition is true: `"isr orders-0 = 1,2,3"`, `"lag billing = 0"`. `kafkarium ctl wait --help` lists the conditions.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] if it is not within the time given, with how things are.
+    /// [`Error::TimedOut`] with the present state if it is still false after `within`, and [`Error::Refused`] if it is invalid.
     pub fn wait(&self, condition: &str, within: Duration) -> Result<(), Error> {
         self.run(&format!("wait {condition} --within {}ms", within.as_millis())).map(drop)
     }
 
-    /// Says what became of the records that were acknowledged. Every one of them is looked for: while nobody leads a partition this has to wait,
-    /// for ten seconds at most.
+    /// Counts the acknowledged records of a topic, and those of them that are lost. While a partition has no leader it waits, for up to 10 seconds.
     ///
     /// # Errors
-    /// [`Error::NoTopic`], or [`Error::Unchecked`] if nobody leads a partition.
+    /// [`Error::NoTopic`], or [`Error::Unchecked`] if a partition still has no leader.
     pub fn ledger(&self, topic: &str) -> Result<Ledger, Error> {
         self.record_error(on_own_thread(|| self.count_ledger(topic, Instant::now() + LEDGER_TIMEOUT)))
     }
 
-    /// Carries out any line of the command language: `"link lose 1 2 20%"`.
+    /// Runs a line of the command language: `"link lose 1 2 20%"`. `kafkarium ctl --help` lists the commands.
     ///
     /// # Errors
-    /// [`Error::Refused`] with the cluster's reason, or [`Error::TimedOut`].
+    /// [`Error::Refused`] if the line is invalid or the command fails, and [`Error::TimedOut`] if it waits in vain.
     pub fn run(&self, line: &str) -> Result<Answer, Error> {
         let reply = match parse_line(line) {
             Ok(command) => on_own_thread(|| self.running().live.execute(command)),
@@ -332,7 +385,7 @@ impl Cluster {
         self.record_error(to_result(line, reply))
     }
 
-    /// The cluster's last events since it was ready, one per line, after the seeds of [`Cluster::chaos`].
+    /// The seeds of [`Cluster::chaos`], then the last 40 events since the cluster was ready, as lines of text with their time in seconds.
     pub fn facts(&self) -> Vec<String> {
         let facts = on_own_thread(|| self.running().api.events_after(self.start_event, Duration::ZERO)).events;
         let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -340,11 +393,12 @@ impl Cluster {
         seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
     }
 
-    /// Writes what the cluster saw to a file whose name begins with this one, and tells its path: `kafkarium open` shows it. It is in the folder
-    /// that the variable `KAFKARIUM_RECORDINGS` names, or in one for temporary files.
+    /// Saves a recording of the cluster for `kafkarium open`, and returns its path.
+    ///
+    /// The file's name starts with `name`. Its folder is that of the variable `KAFKARIUM_RECORDINGS`, or else `kafkarium` in the temporary folder.
     ///
     /// # Errors
-    /// [`Error::Keep`] with what the disk says.
+    /// [`Error::Keep`] if the folder or the file cannot be written.
     pub fn keep(&self, name: &str) -> Result<PathBuf, Error> {
         let named = std::env::var_os(RECORDINGS_ENV).filter(|folder| !folder.is_empty());
         let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
@@ -435,7 +489,7 @@ impl Fault<'_> {
     /// Ends the fault now.
     ///
     /// # Errors
-    /// [`Error::Refused`], as when a broker does not start again.
+    /// [`Error::Refused`], for example if a broker does not start again.
     pub fn end(mut self) -> Result<(), Error> {
         self.end.take().map_or(Ok(()), |line| self.cluster.run(&line).map(drop))
     }
@@ -454,7 +508,7 @@ impl Chaos<'_> {
     /// Ends the faults now, and waits until everything is healed.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] with the seed if the cluster did not recover from one.
+    /// [`Error::TimedOut`] with the seed if the cluster did not recover from a fault.
     pub fn end(mut self) -> Result<(), Error> {
         on_own_thread(|| self.heal_and_join())
     }
