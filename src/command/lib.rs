@@ -1,7 +1,7 @@
 //! The command language: every command that a user, a lesson, a program or a test can send to a cluster.
 //!
 //! There is one type, [`Command`], one parser (for lines and for words), one trait that executes commands ([`CommandExecutor`]) and one source of
-//! documentation ([`catalogue()`]): `?`, `--help`, the manual pages and the console's `:` prompt print the same texts.
+//! documentation ([`command_docs`]): `?`, `--help`, the manual pages and the console's `:` prompt print the same texts.
 //!
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a summary, an effect and an example that parses
 //! (tested); the error for an unknown command names the most similar one.

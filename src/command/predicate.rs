@@ -512,7 +512,7 @@ impl ReplicaList {
 }
 
 /// What a predicate may be about, for errors and completion.
-pub const SUBJECTS: [&str; 28] = [
+pub(crate) const SUBJECTS: [&str; 28] = [
     "leader",
     "isr",
     "replicas",

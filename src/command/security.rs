@@ -54,7 +54,7 @@ pub enum UserCommand {
 
 impl CertCommand {
     /// The brokers whose certificates the command changes; `None`: all.
-    pub fn selector_mut(&mut self) -> Option<&mut BrokerSelector> {
+    pub(crate) fn selector_mut(&mut self) -> Option<&mut BrokerSelector> {
         match self {
             CertCommand::Expire { who } | CertCommand::Renew { who } => Some(who),
             CertCommand::Rotate => None,

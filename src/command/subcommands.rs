@@ -713,7 +713,7 @@ pub struct GroupOptions {
 
 impl GroupOptions {
     /// The session timeout unless another is said.
-    pub const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
+    pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 }
 
 impl Default for GroupOptions {

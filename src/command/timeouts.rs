@@ -10,7 +10,7 @@ pub fn kafka_defaults() -> ClusterConfig {
 }
 
 /// A round time as one says it: `0.6 s`, `9 s`, `5 min`.
-pub fn format_round_ms(ms: u64) -> String {
+pub(crate) fn format_round_ms(ms: u64) -> String {
     match ms {
         120_000.. if ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),
         _ if ms.is_multiple_of(1_000) => format!("{} s", ms / 1_000),

@@ -46,7 +46,7 @@ impl fmt::Display for PartitionArg {
 }
 
 /// Reads a broker's id. Ours begin with 1, other clusters' with 0.
-pub fn parse_broker_id(text: &str) -> Result<BrokerId, String> {
+pub(crate) fn parse_broker_id(text: &str) -> Result<BrokerId, String> {
     match text.parse::<i32>() {
         Ok(id) if id >= 0 => Ok(BrokerId(id)),
         _ => Err(format!("`{text}` is not a broker: ids are numbers")),
@@ -54,7 +54,7 @@ pub fn parse_broker_id(text: &str) -> Result<BrokerId, String> {
 }
 
 /// Reads `1,2,3`.
-pub fn parse_broker_ids(text: &str) -> Result<Vec<BrokerId>, String> {
+pub(crate) fn parse_broker_ids(text: &str) -> Result<Vec<BrokerId>, String> {
     text.split(',').map(|id| parse_broker_id(id.trim())).collect()
 }
 

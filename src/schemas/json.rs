@@ -38,7 +38,7 @@ impl Json {
     ///
     /// # Errors
     /// Why it is not JSON, with the position.
-    pub fn parse_with_duplicates(text: &str) -> Result<Json, String> {
+    pub(crate) fn parse_with_duplicates(text: &str) -> Result<Json, String> {
         Json::parse_with(text, false)
     }
 
@@ -57,7 +57,7 @@ impl Json {
     }
 
     /// The name of a repeated field of an object.
-    pub fn duplicate_field(&self) -> Option<&str> {
+    pub(crate) fn duplicate_field(&self) -> Option<&str> {
         let mut seen = HashSet::new();
         self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
     }

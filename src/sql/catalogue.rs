@@ -61,7 +61,7 @@ impl Catalogue {
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
-    pub fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+    pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
         let message = error_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
             return Err(self.add_hint(sql, message.clone()).into());
@@ -106,7 +106,7 @@ impl Catalogue {
     ///
     /// # Errors
     /// If a leader does not return them.
-    pub fn refresh_offsets(&mut self) -> Result<(), String> {
+    pub(crate) fn refresh_offsets(&mut self) -> Result<(), String> {
         let names: Vec<String> = self.tables.iter().cloned().collect();
         let is_stale = std::mem::replace(&mut self.is_stale, true);
         if names.is_empty() || !is_stale { Ok(()) } else { self.fetch_offsets(&names) }

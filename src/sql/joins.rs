@@ -145,7 +145,7 @@ impl MaterializedTopics {
     ///
     /// # Errors
     /// If a topic cannot be read.
-    pub fn for_statement(
+    pub(crate) fn for_statement(
         db: &Connection,
         shared: &SessionShared,
         topics: &BTreeSet<String>,

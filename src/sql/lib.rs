@@ -341,7 +341,7 @@ impl SqlSession {
     ///
     /// # Errors
     /// Why the first one that failed did.
-    pub fn run_read_only(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
+    pub(crate) fn run_read_only(&mut self, sql: &str, rows: &mut dyn RowSink) -> Result<(), QueryError> {
         self.run_checked(sql, rows, |statement| statement.readonly())
     }
 

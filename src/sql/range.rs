@@ -55,7 +55,7 @@ impl Default for ScanRange {
 }
 
 /// Encodes a constraint as two characters for SQLite's index string; `None` if it cannot narrow a scan.
-pub fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
+pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
     let column = match column {
         PARTITION => 'p',
         OFFSET => 'o',
@@ -98,7 +98,11 @@ impl ScanRange {
     ///
     /// # Errors
     /// If a time is compared with text that is no number: that would be true or false for every record.
-    pub fn apply_constraint(&mut self, [column, operator]: [char; 2], value: ValueRef<'_>) -> Result<(), String> {
+    pub(crate) fn apply_constraint(
+        &mut self,
+        [column, operator]: [char; 2],
+        value: ValueRef<'_>,
+    ) -> Result<(), String> {
         let numbers = match value {
             // No value compares with null.
             ValueRef::Null => Interval::NONE,
@@ -129,7 +133,7 @@ impl ScanRange {
     }
 
     /// Leaves out what is none of several values.
-    pub fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
+    pub(crate) fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
         let ends = Interval {
             from: values.iter().copied().min().unwrap_or(0),
             to: values.iter().copied().max().map_or(0, |last| last.saturating_add(1)),

@@ -63,7 +63,7 @@ impl Spool {
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub fn next_page(&mut self, position: &mut SpoolPosition) -> Result<Vec<RecordRow>, String> {
+    pub(crate) fn next_page(&mut self, position: &mut SpoolPosition) -> Result<Vec<RecordRow>, String> {
         self.read_page(position).map_err(temp_file_error)
     }
 

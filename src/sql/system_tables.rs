@@ -2,7 +2,7 @@
 //! `kafkarium_facts` with the events that this program has observed.
 //!
 //! They are requested when a statement reads them, with the requests of the corresponding commands, and for a single
-//! group or topic if the statement needs only that one ([`query_json`](super::query_json)).
+//! group or topic if the statement needs only that one (`system_vtab`).
 
 use kafkarium_admin::Transport;
 use kafkarium_command::{Command, ConfigCommand, ConfigEntity, GroupCommand, Reply, TopicCommand};
@@ -84,7 +84,7 @@ pub(super) const TABLES: [SystemTable; 5] = [
 ];
 
 /// What these tables are called.
-pub fn table_names() -> impl Iterator<Item = &'static str> {
+pub(crate) fn table_names() -> impl Iterator<Item = &'static str> {
     TABLES.iter().map(|table| table.name)
 }
 

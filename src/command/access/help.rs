@@ -3,7 +3,7 @@
 use crate::documentation::{CommandHelp, help_entry};
 
 /// One row a verb, in the order of the manual.
-pub const COMMAND_HELP: &[CommandHelp] = &[
+pub(crate) const COMMAND_HELP: &[CommandHelp] = &[
     help_entry(
         "acl list",
         "Changes nothing. With a name it lists every ACL that applies to it, those with a prefix or * included.",

@@ -109,7 +109,7 @@ impl ReassignmentPlan {
     }
 
     /// The duration if no broker sends or receives more than `rate` bytes per second, in milliseconds. `None` if a size is unknown.
-    pub fn duration_ms(&self, rate: u64) -> Option<u64> {
+    pub(crate) fn duration_ms(&self, rate: u64) -> Option<u64> {
         self.copied_bytes()?;
         let batch = self.batch.clamp(1, self.moves.len().max(1));
         let busiest = |moves: &[PartitionMove]| {

@@ -179,7 +179,7 @@ impl CompatibilityCheck<'_> {
     /// Follows references on both sides, and compares each pair of targets once.
     fn compare_resolved(&mut self, old: LocatedSchema<'_>, new: LocatedSchema<'_>, at: &str) {
         let (writer, reader) = (self.writer, self.reader);
-        let (Some(before), Some(after)) = (resolve_refs(writer, old), resolve_refs(reader, new)) else {
+        let (Some(before), Some(after)) = (writer.resolve_refs(old), reader.resolve_refs(new)) else {
             return self.report("TYPE_CHANGED", at, "a reference leads nowhere".to_owned());
         };
         let documents = (before.document, after.document);
@@ -484,10 +484,6 @@ fn additional_properties(schema: &Json, name: &str) -> AdditionalProperties {
         (None, None | Some(Json::Bool(true))) => AdditionalProperties::Any,
         (None, Some(wanted)) => AdditionalProperties::Some(wanted.clone()),
     }
-}
-
-fn resolve_refs<'a>(schema: &'a JsonSchema, located: LocatedSchema<'a>) -> Option<LocatedSchema<'a>> {
-    schema.resolve_refs(located)
 }
 
 /// Finds a match for one schema, and another match for the one that it replaces (Kuhn's algorithm).

@@ -1,4 +1,4 @@
-//! Converts JSON to a Protobuf message: the output of [`write`](super::write), and the mapping of the specification.
+//! Converts JSON to a Protobuf message: the output of [`to_json`](super::to_json), and the mapping of the specification.
 //!
 //! Invariant: no part of a value is ignored: an unknown or repeated field is an error.
 

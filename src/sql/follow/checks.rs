@@ -92,7 +92,7 @@ fn has_keyword(sql: &str, word: &str) -> bool {
 ///
 /// # Errors
 /// What needs state, and where that is done.
-pub fn validate_stateless(db: &Connection, sql: &str) -> Result<(), QueryError> {
+pub(crate) fn validate_stateless(db: &Connection, sql: &str) -> Result<(), QueryError> {
     let refused = |what: &str| Err(QueryError::Query(format!("{what}: {STATEFUL_HINT}")));
     for PlanStep { detail, .. } in query_plan(db, sql)? {
         if detail.contains("TEMP B-TREE") {

@@ -227,7 +227,7 @@ impl TransactionalProcessor {
     }
 
     /// The records to process now: those of a transaction that was aborted, or new ones. Empty while it has to wait.
-    pub fn next_batch(&mut self) -> &[ConsumerRecord] {
+    pub(crate) fn next_batch(&mut self) -> &[ConsumerRecord] {
         if self.target.client.is_busy() || self.source.client.member().valid_generation().is_none() {
             return &[];
         }

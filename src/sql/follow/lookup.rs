@@ -87,7 +87,7 @@ impl LookupTable {
     ///
     /// # Errors
     /// If the topic cannot be read any more.
-    pub fn apply_updates(&mut self, db: &Connection, shared: &SessionShared) -> Result<(), String> {
+    pub(crate) fn apply_updates(&mut self, db: &Connection, shared: &SessionShared) -> Result<(), String> {
         while let Ok(updates) = self.updates.try_recv() {
             for ConsumerRecord { partition, record, .. } in updates? {
                 self.upsert(db, shared, partition.partition, &record).map_err(|error| error_message(&error))?;

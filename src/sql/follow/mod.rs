@@ -43,8 +43,8 @@ struct FollowPlan {
 }
 
 impl SqlSession {
-    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`Sight`](super::Sight) ends it. `on_progress` gets the
-    /// progress, and errors that led to a restart.
+    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`QueryMonitor`](crate::QueryMonitor) ends it.
+    /// `on_progress` gets the progress, and errors that led to a restart.
     ///
     /// # Errors
     /// If the statement needs state over time, or the error is permanent.
