@@ -5,14 +5,14 @@
 //!
 //! Not here: the requests (`kafkarium_admin::acls`).
 
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
+use super::input;
 use super::remote_args::RemoteArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use kafkarium_admin::acls;
 use kafkarium_command::AclCommand;
 use kafkarium_command::access::AclChange;
-use kafkarium_text::escape;
-use std::io::{self, BufRead, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 
 /// Arguments of `acls`.
 pub type AclsArgs = RemoteArgs<AclSubcommand>;
@@ -70,18 +70,13 @@ impl AclsArgs {
     /// Shows what is removed, and asks.
     fn confirm_removal(&self, change: &AclChange) -> CliResult {
         self.cluster.check_writable()?;
-        let failed = |reason: String| CliError::new(ExitStatus::Failed, reason);
-        let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(failed)?;
+        let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(CliError::failed)?;
         if matching.is_empty() {
             // The command itself reports it.
             return Ok(());
         }
-        let mut out = escape::stderr();
-        writeln!(out, "Clients that need these ACLs are refused without them:\n{matching}")?;
-        write!(out, "Type yes to remove them: ")?;
-        out.flush()?;
-        let mut answer = String::new();
-        io::stdin().lock().read_line(&mut answer)?;
-        if answer.trim() == "yes" { Ok(()) } else { Err(failed("nothing was removed".to_owned())) }
+        let question =
+            format!("Clients that need these ACLs are refused without them:\n{matching}\nType yes to remove them: ");
+        if input::confirm(&question)? { Ok(()) } else { Err(CliError::failed("nothing was removed")) }
     }
 }

@@ -9,6 +9,7 @@ use super::output::{self, OutputFormat};
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
+use kafkarium_admin::reassignment::{self, Reassigner, ReassignmentOutcome};
 use kafkarium_admin::rights::AccessRight;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
@@ -25,6 +26,8 @@ use std::time::Duration;
 
 /// The `client.id` of the commands.
 const CLIENT_ID: &str = "kafkarium";
+/// The pause between two checks of the moves.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
@@ -107,7 +110,7 @@ impl ConnectionArgs {
                 "{target} is a name in clusters.toml, which says how that cluster is reached: with {} write HOST:PORT",
                 path.display()
             );
-            return Err(CliError::new(ExitStatus::Usage, reason));
+            return Err(CliError::usage(reason));
         }
         let cluster = (!is_explicit).then(|| target.to_owned());
         let options = RawConnectionArgs {
@@ -176,16 +179,15 @@ impl ConnectionArgs {
             return Ok(resolved);
         }
         let RawConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
-        let wrong = |reason: String| CliError::new(ExitStatus::Config, reason);
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
-                let settings = ClustersFile::open().map_err(wrong)?.settings(name);
-                (settings.map_err(|reason| CliError::new(ExitStatus::Usage, reason))?, ExitStatus::Config)
+                let settings = ClustersFile::open().map_err(CliError::config)?.settings(name);
+                (settings.map_err(CliError::usage)?, ExitStatus::Config)
             }
             (None, Some(path)) if !path.exists() => {
                 return Err(CliError::new(ExitStatus::NoInput, format!("{}: there is no such file", path.display())));
             }
-            (None, Some(path)) => (ClientProperties::read(path).map_err(wrong)?, ExitStatus::Config),
+            (None, Some(path)) => (ClientProperties::read(path).map_err(CliError::config)?, ExitStatus::Config),
             (None, None) => (ClientProperties::none(), ExitStatus::Usage),
         };
         let overrides = ConnectOptions {
@@ -208,8 +210,7 @@ impl ConnectionArgs {
 
     /// A transport to the cluster. Nothing is sent yet.
     pub fn transport(&self) -> Result<TcpTransport, CliError> {
-        TcpTransport::open(self.connection_config()?)
-            .map_err(|error| CliError::new(ExitStatus::Internal, error.to_string()))
+        TcpTransport::open(self.connection_config()?).map_err(CliError::internal)
     }
 
     /// The same, but it waits until a dead broker is replaced, and prints that it waits.
@@ -231,31 +232,24 @@ impl ConnectionArgs {
             self.check_writable()?;
         }
         let mut remote = self.connect()?;
-        let (reply, rest) = match kafkarium_admin::reassignment::start(command, &mut remote) {
+        let (reply, rest) = match reassignment::start(command, &mut remote) {
             Some(started) => started,
             None => (kafkarium_admin::run(command, &mut remote).expect("a command for any cluster"), None),
         };
-        let failure = match (reply, format) {
-            (Reply::Done { text, .. }, OutputFormat::Text) => output::print_text(&text).map(|()| None)?,
-            (Reply::Done { data, .. }, OutputFormat::Json) => output::print_json(&data).map(|()| None)?,
-            (Reply::Failed { reason, exit_code }, _) => Some((ExitStatus::from_code(exit_code), reason)),
+        let failure = match reply {
+            Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
+            Reply::Failed { reason, exit_code } => Some(CliError::new(ExitStatus::from_code(exit_code), reason)),
         };
-        if failure.is_none()
-            && rest.is_none()
-            && command.reassign_options().is_none()
-            && !matches!(command, Command::Reassign(_))
-        {
-            kafkarium_admin::reassignment::stale_throttles_note(&mut remote)
-                .iter()
-                .for_each(|left| output::print_notice(left));
-        }
         let Some(mover) = rest else {
-            return failure.map_or(Ok(()), |(exit, reason)| Err(CliError::new(exit, reason)));
+            if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
+                reassignment::stale_throttles_note(&mut remote).iter().for_each(|left| output::print_notice(left));
+            }
+            return failure.map_or(Ok(()), Err);
         };
         // Some partitions move all the same.
-        failure.iter().for_each(|(_, reason)| output::print_notice(reason));
-        super::moves::await_moves(mover, &mut remote)?;
-        failure.map_or(Ok(()), |(exit, _)| Err(CliError::new(exit, "")))
+        failure.iter().for_each(|failure| output::print_notice(&failure.reason));
+        await_moves(mover, &mut remote)?;
+        failure.map_or(Ok(()), |failure| Err(CliError::new(failure.exit, "")))
     }
 
     /// A client's failure, with the right that is missing by its name if it is one.
@@ -275,7 +269,7 @@ impl ConnectionArgs {
             let response =
                 remote.send(RequestTarget::Any, request).map_err(|reason| self.unreachable_error(&remote, &reason))?;
             let Response::Metadata(response) = response else {
-                return Err(CliError::new(ExitStatus::Failed, "the answer to Metadata is of another kind"));
+                return Err(CliError::failed("the answer to Metadata is of another kind"));
             };
             let error = response.topics.first().map_or(0, |topic| topic.error_code);
             match ErrorCode::from_code(error) {
@@ -283,9 +277,9 @@ impl ConnectionArgs {
                 // The topic is being created: this error means that it is not known yet.
                 ErrorCode::UnknownTopicOrPartition if create && remote.wait(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {
-                    return Err(CliError::new(ExitStatus::Failed, format!("there is no topic {topic}")));
+                    return Err(CliError::failed(format!("there is no topic {topic}")));
                 }
-                error => return Err(CliError::new(ExitStatus::Failed, format!("{topic}: {error}"))),
+                error => return Err(CliError::failed(format!("{topic}: {error}"))),
             }
         }
     }
@@ -293,15 +287,58 @@ impl ConnectionArgs {
     /// Fails unless the cluster knows a request that changes nothing.
     pub fn check_supported(&self, request: Request) -> Result<(), CliError> {
         let response = self.transport()?.send(RequestTarget::Any, request);
-        response.map(drop).map_err(|reason| CliError::new(ExitStatus::Failed, reason))
+        response.map(drop).map_err(CliError::failed)
     }
 
     /// The failure to reach it.
     fn unreachable_error(&self, remote: &TcpTransport, reason: &str) -> CliError {
         if remote.is_auth_failed() {
-            return CliError::new(ExitStatus::Failed, reason);
+            return CliError::failed(reason);
         }
         let servers = self.resolved.get().map(|resolved| resolved.access.bootstrap_servers()).unwrap_or_default();
         CliError::new(ExitStatus::Unreachable, format!("no broker answers at {servers}: {reason}"))
+    }
+}
+
+/// Waits until all moves have ended, and prints the progress to standard error.
+///
+/// The process can end at any time. Moves in progress still complete, and the same command moves the rest.
+fn await_moves(mut mover: Reassigner, transport: &mut dyn Transport) -> CliResult {
+    let mut reported = None;
+    let mut polls = 0_u32;
+    loop {
+        let progress = mover.progress();
+        if !mover.is_watching() && reported != Some(progress) {
+            reported = Some(progress);
+            output::print_notice(&progress.to_string());
+        }
+        if let [first, ..] = mover.still_throttled_brokers() {
+            output::print_notice(&format!(
+                "broker {first} is down and keeps its throttle: `reassign list` removes it later"
+            ));
+        }
+        if mover.removed_stale_throttles() {
+            output::print_notice("an earlier move had left its throttles: they are removed");
+        }
+        match &mover.outcome {
+            Some(ReassignmentOutcome::Done) => return Ok(()),
+            Some(ReassignmentOutcome::Cancelled) => {
+                return Err(CliError::failed("the moves were called off"));
+            }
+            Some(ReassignmentOutcome::Failed(reason)) => return Err(CliError::failed(reason)),
+            None if mover.waits_for_others() => {
+                output::print_notice(
+                    "others move partitions still: `reassign list` removes throttles once they have ended",
+                );
+                return Ok(());
+            }
+            None => {}
+        }
+        // Most often there is nothing to tidy up after moves that were called off.
+        if !mover.is_watching() || polls > 0 {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        polls += 1;
+        mover = mover.poll(transport);
     }
 }

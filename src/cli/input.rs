@@ -1,13 +1,13 @@
-//! Reads text files, and writes them back in their original encoding.
+//! Reads text files, and writes them back in their original encoding. Asks for confirmations.
 //!
 //! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
 use super::exit::{CliError, ExitStatus};
 pub use kafkarium_text::{DecodingReader, as_utf8};
 
-use kafkarium_text::Encoding;
+use kafkarium_text::{Encoding, escape};
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::Path;
 
 /// Opens a file to be read.
@@ -17,8 +17,19 @@ use std::path::Path;
 pub fn open(path: &Path) -> Result<File, CliError> {
     File::open(path).map_err(|error| {
         let exit = if error.kind() == io::ErrorKind::NotFound { ExitStatus::NoInput } else { ExitStatus::Io };
-        CliError::new(exit, format!("{}: {error}", path.display()))
+        CliError::at_path(exit, path, error)
     })
+}
+
+/// Prints a question to standard error, and returns whether the answer on standard input is `yes`.
+///
+/// # Errors
+/// If one of the streams fails.
+pub fn confirm(question: &str) -> io::Result<bool> {
+    escape::stderr().write_all(question.as_bytes())?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    Ok(answer.trim() == "yes")
 }
 
 /// A whole file of text.
@@ -39,7 +50,7 @@ impl TextFile {
     pub fn read(path: &Path) -> Result<TextFile, CliError> {
         let mut input = DecodingReader::new(open(path)?);
         let mut bytes = Vec::new();
-        let failed = |exit, reason: String| CliError::new(exit, format!("{}: {reason}", path.display()));
+        let failed = |exit, reason: String| CliError::at_path(exit, path, reason);
         input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
         TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
     }

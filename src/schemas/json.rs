@@ -1,6 +1,7 @@
 //! JSON with the original order of fields and all digits of numbers, because the text of a schema is its identity.
 //!
-//! The values of `serde_json` store numbers with a point or more than 64 bits as floats.
+//! The values of `serde_json` store numbers with a point or more than 64 bits as floats, and sort fields. Its features
+//! `arbitrary_precision` and `preserve_order` would change that for the whole program, so this module has a parser of its own.
 
 use kafkarium_command::decimal::Decimal;
 use std::collections::HashSet;
@@ -37,7 +38,7 @@ impl Json {
     ///
     /// # Errors
     /// Why it is not JSON, with the position.
-    pub fn parse_with_duplicates(text: &str) -> Result<Json, String> {
+    pub(crate) fn parse_with_duplicates(text: &str) -> Result<Json, String> {
         Json::parse_with(text, false)
     }
 
@@ -56,7 +57,7 @@ impl Json {
     }
 
     /// The name of a repeated field of an object.
-    pub fn duplicate_field(&self) -> Option<&str> {
+    pub(crate) fn duplicate_field(&self) -> Option<&str> {
         let mut seen = HashSet::new();
         self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
     }

@@ -4,10 +4,10 @@
 //! Invariants: a name has to match exactly. SQLite ignores case, so names that differ only in case cannot be used
 //! together.
 
+use super::statement::{error_message, quote_identifier};
 use super::{QueryError, SessionShared, csv_table, system_tables, system_vtab};
 use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicInfo};
 use kafkarium_net::tcp_transport::TcpTransport;
-use rusqlite::vtab::escape_double_quote;
 use rusqlite::{Connection, Error};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -29,20 +29,6 @@ pub(super) struct Catalogue {
     tables: BTreeSet<String>,
     /// A statement has run since their ends were requested.
     is_stale: bool,
-}
-
-/// SQLite's own message for an error.
-pub(super) fn error_message(error: &Error) -> String {
-    match error {
-        Error::SqliteFailure(_, Some(message)) => message.clone(),
-        Error::SqlInputError { msg, .. } => msg.clone(),
-        other => other.to_string(),
-    }
-}
-
-/// Quotes a name as an SQL identifier.
-pub(super) fn quote_identifier(name: &str) -> String {
-    format!("\"{}\"", escape_double_quote(name))
 }
 
 impl Catalogue {
@@ -75,7 +61,7 @@ impl Catalogue {
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
-    pub fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+    pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
         let message = error_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
             return Err(self.add_hint(sql, message.clone()).into());
@@ -120,7 +106,7 @@ impl Catalogue {
     ///
     /// # Errors
     /// If a leader does not return them.
-    pub fn refresh_offsets(&mut self) -> Result<(), String> {
+    pub(crate) fn refresh_offsets(&mut self) -> Result<(), String> {
         let names: Vec<String> = self.tables.iter().cloned().collect();
         let is_stale = std::mem::replace(&mut self.is_stale, true);
         if names.is_empty() || !is_stale { Ok(()) } else { self.fetch_offsets(&names) }

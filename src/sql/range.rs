@@ -55,7 +55,7 @@ impl Default for ScanRange {
 }
 
 /// Encodes a constraint as two characters for SQLite's index string; `None` if it cannot narrow a scan.
-pub fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
+pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[char; 2]> {
     let column = match column {
         PARTITION => 'p',
         OFFSET => 'o',
@@ -77,6 +77,11 @@ pub fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Option<[c
 fn real_interval(operator: char, number: f64) -> Interval {
     // A cast from a float stops at the ends of what there is.
     let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
+    comparison_interval(operator, floor, ceil)
+}
+
+/// The same for a number between `floor` and `ceil`, which are equal for an integer.
+fn comparison_interval(operator: char, floor: i64, ceil: i64) -> Interval {
     let after = floor.saturating_add(1);
     match operator {
         '>' => Interval { from: after, to: i64::MAX },
@@ -88,28 +93,20 @@ fn real_interval(operator: char, number: f64) -> Interval {
     }
 }
 
-/// The same for an integer, exactly.
-fn integer_interval(operator: char, number: i64) -> Interval {
-    let after = number.saturating_add(1);
-    match operator {
-        '>' => Interval { from: after, to: i64::MAX },
-        ']' => Interval { from: number, to: i64::MAX },
-        '<' => Interval { from: i64::MIN, to: number },
-        '[' => Interval { from: i64::MIN, to: after },
-        _ => Interval { from: number, to: after },
-    }
-}
-
 impl ScanRange {
     /// Leaves out what does not meet a condition.
     ///
     /// # Errors
     /// If a time is compared with text that is no number: that would be true or false for every record.
-    pub fn apply_constraint(&mut self, [column, operator]: [char; 2], value: ValueRef<'_>) -> Result<(), String> {
+    pub(crate) fn apply_constraint(
+        &mut self,
+        [column, operator]: [char; 2],
+        value: ValueRef<'_>,
+    ) -> Result<(), String> {
         let numbers = match value {
             // No value compares with null.
             ValueRef::Null => Interval::NONE,
-            ValueRef::Integer(number) => integer_interval(operator, number),
+            ValueRef::Integer(number) => comparison_interval(operator, number, number),
             ValueRef::Real(number) => real_interval(operator, number),
             ValueRef::Text(text) => {
                 let text = String::from_utf8_lossy(text);
@@ -136,7 +133,7 @@ impl ScanRange {
     }
 
     /// Leaves out what is none of several values.
-    pub fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
+    pub(crate) fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
         let ends = Interval {
             from: values.iter().copied().min().unwrap_or(0),
             to: values.iter().copied().max().map_or(0, |last| last.saturating_add(1)),

@@ -10,10 +10,11 @@ mod print;
 mod progress;
 
 use super::connection::ConnectionArgs;
-use super::exit::{CliError, CliResult, ExitStatus};
+use super::exit::{CliError, CliResult};
 use super::formulas::{EXACT_CELLS_HELP, Formulas};
 use super::input::DecodingReader;
 use super::output;
+use super::progress::report_interval;
 use super::schemas::SchemaArgs;
 use super::signals::shutdown_flag;
 use chart::ChartPrinter;
@@ -23,11 +24,12 @@ use kafkarium_cluster::control_socket::ControlClient;
 use kafkarium_cluster::data_dir;
 use kafkarium_command::AutoOffsetReset;
 use kafkarium_command::values::pluralize;
+use kafkarium_sql::decoding::Decoder;
 use kafkarium_sql::follow::FollowProgress;
-use kafkarium_sql::{QueryError, QueryMonitor, RowSink, SqlSession, decoding};
+use kafkarium_sql::{QueryError, QueryMonitor, RowSink, SqlSession};
 use kafkarium_text::saved_queries;
 use print::{CsvPrinter, JsonPrinter, TablePrinter};
-use progress::{LOG_INTERVAL, ProgressTicker, TERMINAL_INTERVAL};
+use progress::ProgressTicker;
 use serde_json::Value;
 use std::io::{self, IsTerminal};
 use std::path::PathBuf;
@@ -97,17 +99,16 @@ impl SqlArgs {
     /// Runs the statements.
     pub fn run(&self) -> CliResult {
         let sql = self.statements()?;
-        let internal = |error: io::Error| CliError::new(ExitStatus::Internal, error.to_string());
-        let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(internal)?));
+        let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(CliError::internal)?));
         let access = self.cluster.connection_config()?;
-        let decoder = decoding::decoder_for(self.schemas.schema_cache(&self.cluster)?);
+        let decoder = Arc::new(Decoder::new(self.schemas.schema_cache(&self.cluster)?));
         let opened = SqlSession::open(access, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
-        let mut session = opened.map_err(|reason| CliError::new(ExitStatus::Failed, reason))?;
+        let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
         if self.follow {
             return self.run_follow(&mut session, &sql);
         }
-        let ticker = ProgressTicker::start(Arc::clone(&monitor)).map_err(internal)?;
+        let ticker = ProgressTicker::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
         let mut formulas = Formulas::new(self.exact_cells);
         let mut rows = self.row_sink(&ticker, &mut formulas);
         let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
@@ -131,7 +132,7 @@ impl SqlArgs {
         };
         let group =
             self.group.clone().unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
-        let pause = if io::stderr().is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL };
+        let pause = report_interval();
         let mut last_report = (FollowProgress::default(), Instant::now());
         let describe =
             |progress: FollowProgress| format!("{group}: {} records read, {} written", progress.read, progress.written);
@@ -150,22 +151,20 @@ impl SqlArgs {
 
     fn to_cli_error(&self, cause: QueryError) -> CliError {
         match cause {
-            QueryError::Query(reason) => CliError::new(ExitStatus::Failed, reason),
+            QueryError::Query(reason) => CliError::failed(reason),
             // The same text as in every other command.
             QueryError::Unreachable(reason) => {
-                self.cluster.connect().map_or_else(|failure| failure, |_| CliError::new(ExitStatus::Failed, reason))
+                self.cluster.connect().map_or_else(|failure| failure, |_| CliError::failed(reason))
             }
             // Rows that a chart cannot draw.
-            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => {
-                CliError::new(ExitStatus::Failed, error.to_string())
-            }
+            QueryError::Output(error) if error.kind() == io::ErrorKind::InvalidInput => CliError::failed(error),
             QueryError::Output(error) => CliError::from(error),
         }
     }
 
     fn statements(&self) -> Result<String, CliError> {
         if let Some(name) = &self.saved {
-            return saved_queries::read(name).map_err(|reason| CliError::new(ExitStatus::Failed, reason));
+            return saved_queries::read(name).map_err(CliError::failed);
         }
         let sql = match &self.query {
             Some(query) if query != "-" => query.clone(),
@@ -173,7 +172,7 @@ impl SqlArgs {
             _ => io::read_to_string(DecodingReader::new(io::stdin()))?,
         };
         match sql.trim() {
-            "" => Err(CliError::new(ExitStatus::Usage, "no query: kafkarium sql \"select * from orders limit 10\"")),
+            "" => Err(CliError::usage("no query: kafkarium sql \"select * from orders limit 10\"")),
             _ => Ok(sql),
         }
     }
@@ -211,11 +210,7 @@ fn print_notes(monitor: &QueryMonitor) {
         }
     }
     if monitor.is_partial() {
-        let progress = monitor.progress();
-        let percent = progress.done.min(progress.total) * 100 / progress.total.max(1);
-        output::print_notice(&format!(
-            "Interrupted: the result is of {} records, {percent} % of what there is.",
-            progress.read
-        ));
+        let (read, percent) = (monitor.progress().read, monitor.progress().percent());
+        output::print_notice(&format!("Interrupted: the result is of {read} records, {percent} % of what there is."));
     }
 }

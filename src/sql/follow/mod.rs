@@ -10,7 +10,7 @@ mod checks;
 mod group;
 mod lookup;
 
-use super::catalogue::quote_identifier;
+use super::statement::quote_identifier;
 use super::{Outbox, QueryError, SqlSession, lock};
 use group::{PollOutcome, TransactionalProcessor};
 use kafkarium_admin::topic_copy;
@@ -43,8 +43,8 @@ struct FollowPlan {
 }
 
 impl SqlSession {
-    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`Sight`](super::Sight) ends it. `on_progress` gets the
-    /// progress, and errors that led to a restart.
+    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`QueryMonitor`](crate::QueryMonitor) ends it.
+    /// `on_progress` gets the progress, and errors that led to a restart.
     ///
     /// # Errors
     /// If the statement needs state over time, or the error is permanent.
