@@ -16,8 +16,8 @@ use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
 use kafkarium_cluster::live::{ClusterEventKind, HostEvent, LiveCluster, StartError};
 use kafkarium_cluster::options::ClusterOptions;
-use kafkarium_command::CommandExecutor;
 use kafkarium_http::HttpServer;
+use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_text::escape;
 use serde_json::{Value, json};
 use std::io;
@@ -98,7 +98,7 @@ pub fn start_cluster(args: &HostArgs, options: ClusterOptions) -> Result<HostedC
     data.record_holder(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
     let cluster = LiveCluster::start(options, data).map_err(start_error)?;
-    let control = bind_control(&socket, Arc::new(cluster.clone())).inspect_err(|_| cluster.shut_down())?;
+    let control = bind_control(&socket, cluster.control_api()).inspect_err(|_| cluster.shut_down())?;
     let http =
         listener.map(|listener| listener.serve_cluster(&cluster)).transpose().inspect_err(|_| cluster.shut_down())?;
     let registry = for_schemas.map(|listener| listener.serve_schemas(&cluster)).transpose();
@@ -110,7 +110,7 @@ pub fn start_cluster(args: &HostArgs, options: ClusterOptions) -> Result<HostedC
 ///
 /// # Errors
 /// If there can be no socket, or another process has it.
-pub fn bind_control(socket: &Path, executor: Arc<dyn CommandExecutor>) -> Result<ControlServer, CliError> {
+pub fn bind_control(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<ControlServer, CliError> {
     let failed = |error| CliError::at_path(ExitStatus::Io, socket, error);
     ControlServer::bind(socket, executor).map_err(failed)
 }

@@ -10,11 +10,12 @@
 //! invalid request gets an error, or its connection is closed. The socket's file is removed with its [`ControlServer`].
 //! Requests of one connection are executed in order, those of several connections at the same time.
 //!
-//! Not here: the commands ([`CommandExecutor`]).
+//! Not here: the commands ([`ClusterApi`]).
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use kafkarium_command::{CommandExecutor, Reply, run_line};
+use kafkarium_command::{Reply, run_line};
+use kafkarium_observer::cluster_api::ClusterApi;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -52,18 +53,16 @@ pub struct ControlRequest {
     pub facts: bool,
 }
 
-fn handle_request(request: &ControlRequest, executor: &dyn CommandExecutor) -> Reply {
+fn handle_request(request: &ControlRequest, api: &dyn ClusterApi) -> Reply {
     if request.facts {
-        return executor
-            .recent_events()
-            .map_or_else(Reply::failed, |events| Reply::with_data("", Value::Array(events)));
+        return api.recent_events().map_or_else(Reply::failed, |events| Reply::with_data("", Value::Array(events)));
     }
     match request.recording {
-        true => match executor.recording() {
+        true => match api.recording() {
             Ok(file) => Reply::with_data("", Value::String(BASE64_STANDARD.encode(file))),
             Err(reason) => Reply::failed(reason),
         },
-        false => run_line(&request.line, executor),
+        false => run_line(&request.line, |command| api.execute(command)),
     }
 }
 
@@ -76,7 +75,7 @@ pub struct ControlServer {
 }
 
 struct ServerState {
-    executor: Arc<dyn CommandExecutor>,
+    api: Arc<dyn ClusterApi>,
     is_stopped: AtomicBool,
     /// Open connections, to be closed at the end. The key is a running number.
     connections: Mutex<BTreeMap<u64, UnixStream>>,
@@ -91,7 +90,7 @@ impl ServerState {
 
 impl ControlServer {
     /// Listens at `path`. Fails with `AddrInUse` if another process does.
-    pub fn bind(path: &Path, executor: Arc<dyn CommandExecutor>) -> io::Result<ControlServer> {
+    pub fn bind(path: &Path, api: Arc<dyn ClusterApi>) -> io::Result<ControlServer> {
         if path.as_os_str().len() >= MAX_PATH_BYTES {
             let reason =
                 format!("the path of a socket can have {} bytes: name a shorter one with --socket", MAX_PATH_BYTES - 1);
@@ -100,11 +99,8 @@ impl ControlServer {
         remove_stale_socket(path)?;
         let listener = bind_private(path)?;
         let inode = std::fs::symlink_metadata(path)?.ino();
-        let shared = Arc::new(ServerState {
-            executor,
-            is_stopped: AtomicBool::new(false),
-            connections: Mutex::new(BTreeMap::new()),
-        });
+        let shared =
+            Arc::new(ServerState { api, is_stopped: AtomicBool::new(false), connections: Mutex::new(BTreeMap::new()) });
         let accepting = {
             let shared = Arc::clone(&shared);
             thread::Builder::new().name("control".to_owned()).spawn(move || accept_loop(&listener, &shared))?
@@ -196,7 +192,7 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ServerState>) {
         let shared_by_connection = Arc::clone(shared);
         let serving = move || {
             // The peer sees the connection end, whatever the reason. No other program needs the error.
-            let _ = serve_connection(stream, &*shared_by_connection.executor);
+            let _ = serve_connection(stream, &*shared_by_connection.api);
             shared_by_connection.connections().remove(&number);
         };
         if thread::Builder::new().name("control connection".to_owned()).spawn(serving).is_err() {
@@ -205,7 +201,7 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ServerState>) {
     }
 }
 
-fn serve_connection(stream: UnixStream, executor: &dyn CommandExecutor) -> io::Result<()> {
+fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> {
     let mut responses = stream.try_clone()?;
     let mut requests = BufReader::new(stream);
     let mut line = Vec::new();
@@ -217,7 +213,7 @@ fn serve_connection(stream: UnixStream, executor: &dyn CommandExecutor) -> io::R
         }
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlRequest>(&line) {
-            Ok(request) => handle_request(&request, executor),
+            Ok(request) => handle_request(&request, api),
             Err(error) => Reply::Failed { reason: format!("no request: {error}"), exit_code: Reply::USAGE },
         };
         write_line(&mut responses, &ControlAnswer::from(reply))?;
@@ -289,22 +285,39 @@ impl ControlClient {
 mod tests {
     use super::*;
     use kafkarium_command::Command;
+    use kafkarium_observer::cluster_api::{ClusterReport, EventPage, ReportScope};
     use serde_json::json;
 
-    /// Repeats each command; `kill 9` fails.
-    struct Echo;
+    /// Repeats each command; `kill 9` fails. It has this recording.
+    struct Echo(Result<Vec<u8>, String>);
 
-    impl CommandExecutor for Echo {
+    impl ClusterApi for Echo {
         fn execute(&self, command: Command) -> Reply {
             match command.to_string().as_str() {
                 "kill 9" => Reply::failed("there is no broker 9"),
                 line => Reply::with_data(line, json!({ "line": line })),
             }
         }
+
+        fn recording(&self) -> Result<Vec<u8>, String> {
+            self.0.clone()
+        }
+
+        fn report(&self, _: &ReportScope) -> ClusterReport {
+            unreachable!("the control socket reads no report")
+        }
+
+        fn events_after(&self, _: u64, _: Duration) -> EventPage {
+            EventPage::default()
+        }
+
+        fn check_ready(&self) -> Result<(), String> {
+            Ok(())
+        }
     }
 
     fn server(folder: &tempfile::TempDir) -> ControlServer {
-        ControlServer::bind(&folder.path().join("control.sock"), Arc::new(Echo)).expect("bound")
+        ControlServer::bind(&folder.path().join("control.sock"), Arc::new(Echo(Ok(Vec::new())))).expect("bound")
     }
 
     #[test]
@@ -332,20 +345,10 @@ mod tests {
 
     #[test]
     fn a_recording_is_returned_unchanged_or_with_an_error() {
-        struct Recorded(Result<Vec<u8>, String>);
-        impl CommandExecutor for Recorded {
-            fn execute(&self, _: Command) -> Reply {
-                Reply::failed("nothing is carried out")
-            }
-
-            fn recording(&self) -> Result<Vec<u8>, String> {
-                self.0.clone()
-            }
-        }
         for recorded in [Ok(vec![0, 255, 10, 13]), Err("nothing is recorded".to_owned())] {
             let folder = tempfile::tempdir().expect("a temporary folder");
             let path = folder.path().join("control.sock");
-            let server = ControlServer::bind(&path, Arc::new(Recorded(recorded.clone()))).expect("bound");
+            let server = ControlServer::bind(&path, Arc::new(Echo(recorded.clone()))).expect("bound");
             let mut client = ControlClient::connect(server.path()).expect("connected");
             let result = client.recording("keep crash.krec").expect("answered");
             assert_eq!(result.map_err(|response| response.text), recorded);
@@ -370,12 +373,14 @@ mod tests {
         let path = folder.path().join("control.sock");
         drop(UnixListener::bind(&path).expect("bound, and left behind"));
         std::fs::create_dir(folder.path().join(format!(".k{}", std::process::id()))).expect("left behind too");
-        let living = ControlServer::bind(&path, Arc::new(Echo)).expect("the dead one is replaced");
-        let Err(error) = ControlServer::bind(&path, Arc::new(Echo)) else { panic!("two at one path") };
+        let living = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))).expect("the dead one is replaced");
+        let Err(error) = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))) else { panic!("two at one path") };
         assert_eq!(error.kind(), io::ErrorKind::AddrInUse);
         drop(living);
         std::fs::write(&path, "a letter").expect("written");
-        let Err(error) = ControlServer::bind(&path, Arc::new(Echo)) else { panic!("a file was replaced") };
+        let Err(error) = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))) else {
+            panic!("a file was replaced")
+        };
         assert_eq!(error.kind(), io::ErrorKind::AlreadyExists);
     }
 
@@ -401,7 +406,7 @@ mod tests {
     #[test]
     fn a_path_that_is_too_long_is_rejected() {
         let path = PathBuf::from(format!("/tmp/{}", "x".repeat(120)));
-        let Err(error) = ControlServer::bind(&path, Arc::new(Echo)) else { panic!("bound") };
+        let Err(error) = ControlServer::bind(&path, Arc::new(Echo(Ok(Vec::new())))) else { panic!("bound") };
         assert!(error.to_string().contains("--socket"), "{error}");
     }
 }

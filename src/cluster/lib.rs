@@ -22,6 +22,8 @@ pub mod live;
 #[cfg(not(target_family = "wasm"))]
 pub mod options;
 pub mod player;
+#[cfg(not(target_family = "wasm"))]
+pub mod procfs;
 pub mod racks;
 pub mod recorded;
 #[cfg(not(target_family = "wasm"))]

@@ -6,7 +6,7 @@
 //!
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
-use kafkarium_command::{CommandExecutor, CommandOutcome, ProduceDraft, Reply, run_line};
+use kafkarium_command::{Command, CommandOutcome, ProduceDraft, Reply, run_line};
 use kafkarium_observer::view::{CommandId, CommandReply, ReadRequest, SqlState, TailId};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_sql::system_tables::EventSource;
@@ -124,10 +124,10 @@ impl ConsoleRequests {
     }
 
     /// Runs a line that the user has not typed. [`ConsoleRequests::tapped`] returns its answer.
-    pub(super) fn run_in_background(&self, line: &str, cluster: impl CommandExecutor + 'static) {
+    pub(super) fn run_in_background(&self, line: &str, execute: impl FnOnce(Command) -> Reply + Send + 'static) {
         let (sender, owned_line) = (self.background_replies.0.clone(), line.to_owned());
         let work = move || {
-            let reply = run_line(&owned_line, &cluster);
+            let reply = run_line(&owned_line, execute);
             drop(sender.send((owned_line, reply)));
         };
         if let Err(error) = Builder::new().name("question".to_owned()).spawn(work) {

@@ -2,7 +2,7 @@
 //!
 //! Not here: the transport of lines and replies (`control_socket`, `http`).
 
-use super::{CommandExecutor, ParseError, Reply, parse_line};
+use super::{Command, ParseError, Reply, parse_line};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -31,10 +31,10 @@ impl From<Reply> for JsonReply {
 }
 
 /// Parses and executes one line. Every interface of a cluster calls this.
-pub fn run_line(line: &str, executor: &dyn CommandExecutor) -> Reply {
+pub fn run_line(line: &str, execute: impl FnOnce(Command) -> Reply) -> Reply {
     match parse_line(line) {
         Ok(command) if command.is_console_local() => Reply::unavailable(command.console_only_error()),
-        Ok(command) => executor.execute(command),
+        Ok(command) => execute(command),
         Err(ParseError::Help(text)) => Reply::done(text),
         Err(error) => Reply::Failed { reason: error.to_string(), exit_code: Reply::USAGE },
     }

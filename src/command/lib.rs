@@ -1,6 +1,6 @@
 //! The command language: every command that a user, a lesson, a program or a test can send to a cluster.
 //!
-//! There is one type, [`Command`], one parser (for lines and for words), one trait that executes commands ([`CommandExecutor`]) and one source of
+//! There is one type, [`Command`], one parser (for lines and for words) and one source of
 //! documentation ([`command_docs`]): `?`, `--help`, the manual pages and the console's `:` prompt print the same texts.
 //!
 //! Invariants: a [`Command`] written with `Display` parses to the same command; each command has a summary, an effect and an example that parses
@@ -50,7 +50,7 @@ pub use parser::{ParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::PipelineRecordsArgs;
 pub use predicate::Predicate;
 pub use records::{Acks, DisplayRecord, ProduceDraft};
-pub use reply::{CommandExecutor, CommandOutcome, Reply};
+pub use reply::{CommandOutcome, Reply};
 pub use security::{CertCommand, UserCommand};
 pub use subcommands::{
     AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConfigEntity, ConsumeOptions, DiskCommand,

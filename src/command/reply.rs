@@ -1,19 +1,15 @@
-//! The reply to a command, and the trait of the hosts that execute it.
+//! The reply to a command.
 //!
 //! Invariants: a reply has a text and JSON with the same content. `exit_code` is the exit code of `kafkarium ctl`: 0,
 //! or one of [`Reply`]'s constants.
 //!
 //! Not here: the execution of commands.
 
-use super::Command;
 use serde_json::Value;
 
-/// The result of a command as the console shows it. A command sends any number of `Progress` and then exactly one of
-/// the others.
+/// The result of a command as the console shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CommandOutcome {
-    /// It still runs: `3 of 6 partitions moved`.
-    Progress(String),
     Done {
         /// One sentence: `Broker 2 is dead. 3 partitions have new leaders.`
         summary: String,
@@ -111,42 +107,5 @@ impl Reply {
 impl From<String> for Reply {
     fn from(reason: String) -> Reply {
         Reply::failed(reason)
-    }
-}
-
-/// Executes commands. Calls come from several threads at once and block until the command is done: `kill 2` until the
-/// broker is dead, `start 2` until it answers on its port and is unfenced, `wait` until its time is over.
-pub trait CommandExecutor: Send + Sync {
-    /// Carries out one command.
-    fn execute(&self, command: Command) -> Reply;
-
-    /// What was seen of the cluster lately, as a file that `kafkarium open` shows.
-    ///
-    /// # Errors
-    /// If nothing is recorded, in words.
-    fn recording(&self) -> Result<Vec<u8>, String> {
-        Err("nothing is recorded of this cluster".to_owned())
-    }
-
-    /// What has happened there lately, an object each, as the table `kafkarium_facts` has them.
-    ///
-    /// # Errors
-    /// If nobody remembers it, in words.
-    fn recent_events(&self) -> Result<Vec<Value>, String> {
-        Err("this cluster does not remember what has happened".to_owned())
-    }
-}
-
-impl<T: CommandExecutor + ?Sized> CommandExecutor for std::sync::Arc<T> {
-    fn execute(&self, command: Command) -> Reply {
-        (**self).execute(command)
-    }
-
-    fn recording(&self) -> Result<Vec<u8>, String> {
-        (**self).recording()
-    }
-
-    fn recent_events(&self) -> Result<Vec<Value>, String> {
-        (**self).recent_events()
     }
 }

@@ -63,7 +63,7 @@ pub(super) async fn run(
     let permit = Arc::clone(permits).try_acquire_owned().map_err(busy)?;
     let running = tokio::task::spawn_blocking(move || {
         let _permit = permit;
-        JsonReply::from(run_line(&line, &*api))
+        JsonReply::from(run_line(&line, |command| api.execute(command)))
     });
     running.await.map_err(|_| HttpError(StatusCode::INTERNAL_SERVER_ERROR, "the command panicked".to_owned()))
 }

@@ -30,7 +30,7 @@ use kafkarium_cluster::listeners;
 use kafkarium_cluster::live::LiveCluster;
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, ListenerOptions};
 use kafkarium_command::values::Setting;
-use kafkarium_command::{CommandExecutor, Reply, parse_line};
+use kafkarium_command::{Reply, parse_line};
 use kafkarium_observer::cluster_api::{ClusterApi, NameFilter, ReportScope};
 use kafkarium_text::escape;
 use serde_json::Value;
@@ -239,7 +239,7 @@ impl Builder {
         live.wait_for_leaders();
         live.create_users()?;
         // The test needs none, and the path of its folder may be too long for one.
-        let control = ControlServer::bind(&socket, Arc::new(live.clone())).ok();
+        let control = ControlServer::bind(&socket, live.control_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
         let (bootstrap, api) = (live.bootstrap_servers(), live.api());
         let running = Some(RunningCluster { control, api, live });

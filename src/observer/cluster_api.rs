@@ -10,7 +10,7 @@
 
 use crate::partition_name::is_internal;
 use crate::view::{GroupState, LedgerView, PartitionRow, PartitionSeverity, TimelineEvent};
-use kafkarium_command::CommandExecutor;
+use kafkarium_command::{Command, Reply};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -18,8 +18,29 @@ use std::sync::Arc;
 use std::time::Duration;
 use utoipa::ToSchema;
 
-/// A cluster as other programs access it: they run commands ([`CommandExecutor`]), read its state and receive events.
-pub trait ClusterApi: CommandExecutor {
+/// A cluster as other programs access it: they run commands, read its state and receive events. Calls come from
+/// several threads at once.
+pub trait ClusterApi: Send + Sync {
+    /// Executes a command, and blocks until it is done: `kill 2` until the broker is dead, `start 2` until it answers on
+    /// its port and is unfenced, `wait` until its time is over.
+    fn execute(&self, command: Command) -> Reply;
+
+    /// The recent states of the cluster, as a file that `kafkarium open` shows.
+    ///
+    /// # Errors
+    /// If nothing is recorded.
+    fn recording(&self) -> Result<Vec<u8>, String> {
+        Err("nothing is recorded of this cluster".to_owned())
+    }
+
+    /// The recent events, an object each, as the table `kafkarium_facts` has them.
+    ///
+    /// # Errors
+    /// If the host keeps no events.
+    fn recent_events(&self) -> Result<Vec<Value>, String> {
+        Err("this cluster does not remember what has happened".to_owned())
+    }
+
     /// The present state. Takes as long as the slowest broker's response, 200 ms at most.
     fn report(&self, scope: &ReportScope) -> ClusterReport;
 

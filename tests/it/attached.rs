@@ -5,7 +5,7 @@ use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluste
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
-use kafkarium_command::{CommandExecutor, CommandOutcome, Reply, parse_line};
+use kafkarium_command::{CommandOutcome, Reply, parse_line};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{
     BrokerState, ClusterView, ConsoleBackend, EventKind, GroupPartition, GroupsRequest, PartitionDetailRequest,
@@ -179,7 +179,6 @@ fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, String>
     match reply.outcome {
         CommandOutcome::Done { summary, output } => Ok(format!("{summary}{}", output.join("\n"))),
         CommandOutcome::Failed { reason, .. } => Err(reason),
-        CommandOutcome::Progress(text) => panic!("{text}"),
     }
 }
 

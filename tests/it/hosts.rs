@@ -6,7 +6,7 @@ use kafkarium_cluster::live::LiveCluster;
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
-use kafkarium_command::{CommandExecutor, Reply, command_docs, parse_line};
+use kafkarium_command::{Reply, command_docs, parse_line};
 use serde_json::Value;
 use std::time::Duration;
 

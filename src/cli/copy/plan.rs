@@ -8,11 +8,11 @@ use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
 use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicSettings};
-use kafkarium_net::wall_ms;
 use kafkarium_client::copying::CopyProgress;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::values::StartPosition;
 use kafkarium_command::values::pluralize;
+use kafkarium_net::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 

@@ -6,7 +6,7 @@
 
 use super::handle::AttachedCluster;
 use super::status::ClusterHealth;
-use kafkarium_command::{Command, CommandExecutor, Reply};
+use kafkarium_command::{Command, Reply};
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::Value;
@@ -21,7 +21,7 @@ impl AttachedCluster {
     }
 }
 
-impl CommandExecutor for AttachedCluster {
+impl ClusterApi for AttachedCluster {
     fn execute(&self, command: Command) -> Reply {
         let reply = self.execute_command(command);
         self.refresh();
@@ -36,9 +36,7 @@ impl CommandExecutor for AttachedCluster {
     fn recent_events(&self) -> Result<Vec<Value>, String> {
         Ok(self.inner.observed().observer.event_log_json())
     }
-}
 
-impl ClusterApi for AttachedCluster {
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         let (copy, described, addresses, knows_starts) = {
             let watch = self.inner.observed();

@@ -8,9 +8,9 @@ use super::execute::unsupported_reason;
 use super::handle::{AttachedCluster, STALE_MS};
 use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    Command, CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply, RunLimit, command_docs,
-    complete, parse_line,
+    Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, Reply, RunLimit, command_docs, complete, parse_line,
 };
+use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
     ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, NewPassword, PredictedEffect, ReadRequest,
     RequestPreview, SqlState, TailBatch, TailId, TopicSummary, ViewChange, ViewRequest,
@@ -174,7 +174,8 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn send_query(&mut self, line: &str) {
-        self.requests.run_in_background(line, self.cluster.clone());
+        let cluster = self.cluster.clone();
+        self.requests.run_in_background(line, move |command| cluster.execute(command));
     }
 
     fn poll_query(&mut self) -> Option<(String, Reply)> {

@@ -7,7 +7,7 @@
 use crate::live::backend::ObserverThread;
 use crate::live::events::JsonEventEncoder;
 use crate::live::handle::LiveCluster;
-use kafkarium_command::{Command, CommandExecutor, Reply};
+use kafkarium_command::{Command, Reply};
 use kafkarium_net::address::format_host_port;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, JsonEvent, ReportScope, TopicLedger};
 use serde_json::Value;
@@ -30,6 +30,11 @@ struct LiveApi {
 }
 
 impl LiveCluster {
+    /// Access for the control socket. Unlike [`LiveCluster::api`], it starts no recording and no audit of acknowledgements.
+    pub fn control_api(&self) -> Arc<dyn ClusterApi> {
+        Arc::new(LiveApi { cluster: self.clone(), max_connections: 0, encoder: Mutex::default(), _watching: None })
+    }
+
     /// Access for other programs.
     pub fn api(&self) -> Arc<dyn ClusterApi> {
         let max_connections = self.inner.host.connection_limit.lend(CONNECTIONS_MAX);
@@ -39,7 +44,7 @@ impl LiveCluster {
     }
 }
 
-impl CommandExecutor for LiveApi {
+impl ClusterApi for LiveApi {
     fn execute(&self, command: Command) -> Reply {
         self.cluster.execute(command)
     }
@@ -51,9 +56,7 @@ impl CommandExecutor for LiveApi {
     fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.cluster.recent_events()
     }
-}
 
-impl ClusterApi for LiveApi {
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         let supervisor = &self.cluster.inner;
         supervisor.refresh_scope(scope);

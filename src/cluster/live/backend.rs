@@ -10,8 +10,7 @@ use crate::live::execute::PAUSED_ERROR;
 use crate::live::lesson::LiveLesson;
 use crate::requests::{ConsoleRequests, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply, command_docs, complete, parse_line,
-    resolve_selector,
+    CommandDoc, CommandOutcome, Completion, ProduceDraft, Reply, command_docs, complete, parse_line, resolve_selector,
 };
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::view::{
@@ -232,7 +231,8 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn send_query(&mut self, line: &str) {
-        self.requests.run_in_background(line, self.cluster.clone());
+        let cluster = self.cluster.clone();
+        self.requests.run_in_background(line, move |command| cluster.execute(command));
     }
 
     fn poll_query(&mut self) -> Option<(String, Reply)> {

@@ -8,6 +8,7 @@
 //!
 //! Not here: what follows from it (`pipelines`).
 
+use crate::procfs;
 use kafkarium_observer::client_counters::ConnectionReport;
 use kafkarium_observer::observation::client_traffic::LocalProcess;
 use kafkarium_protocol::ids::ConnectionId;
@@ -83,34 +84,8 @@ fn socket_inodes<'a>(unresolved: impl Iterator<Item = &'a SocketPair>) -> BTreeM
     if unresolved.is_empty() {
         return BTreeMap::new();
     }
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| fs::read_to_string(path).unwrap_or_default());
-    let found = tables.iter().flat_map(|table| table.lines().skip(1)).filter_map(parse_socket_line);
+    let found = procfs::tcp_sockets().into_iter().map(|socket| ((socket.local, socket.remote), socket.inode));
     found.filter(|(ends, _)| unresolved.contains_key(ends)).collect()
-}
-
-/// A line of `/proc/net/tcp`: `sl local_address rem_address st queues tr when retrnsmt uid timeout inode …`.
-fn parse_socket_line(line: &str) -> Option<(SocketPair, u64)> {
-    let mut fields = line.split_whitespace().skip(1);
-    let ends = (parse_hex_address(fields.next()?)?, parse_hex_address(fields.next()?)?);
-    Some((ends, fields.nth(6)?.parse().ok()?))
-}
-
-/// `0100007F:2384`: words of four bytes in the machine's order, and the port.
-fn parse_hex_address(text: &str) -> Option<SocketAddr> {
-    let (ip, port) = text.split_once(':')?;
-    let words = ip.as_bytes().chunks(8).map(|word| u32::from_str_radix(std::str::from_utf8(word).ok()?, 16).ok());
-    let bytes: Vec<u8> = words.collect::<Option<Vec<u32>>>()?.into_iter().flat_map(u32::to_ne_bytes).collect();
-    let ip = match bytes.len() {
-        4 => IpAddr::from(<[u8; 4]>::try_from(bytes).ok()?),
-        16 => IpAddr::from(<[u8; 16]>::try_from(bytes).ok()?),
-        _ => return None,
-    };
-    Some(canonical_address(SocketAddr::new(ip, u16::from_str_radix(port, 16).ok()?)))
-}
-
-/// An address of IPv4 as one, however it is written.
-pub fn canonical_address(address: SocketAddr) -> SocketAddr {
-    SocketAddr::new(address.ip().to_canonical(), address.port())
 }
 
 /// The processes that have these sockets open. The youngest are checked first, until all sockets are found.
@@ -119,17 +94,9 @@ fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
     if unresolved.is_empty() {
         return found;
     }
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let mut pids: Vec<u32> = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
-    pids.sort_by(|one, other| other.cmp(one));
     // The cluster's own clients are known by their names.
-    for pid in pids.into_iter().filter(|pid| *pid != std::process::id()) {
-        let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-        let sockets = files.filter_map(|file| {
-            let target = fs::read_link(file.path()).ok()?;
-            target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse::<u64>().ok()
-        });
-        let own: Vec<u64> = sockets.filter(|socket| unresolved.contains(socket)).collect();
+    for pid in procfs::process_ids().into_iter().filter(|pid| *pid != std::process::id()) {
+        let own: Vec<u64> = procfs::sockets_of_process(pid).filter(|socket| unresolved.contains(socket)).collect();
         if own.is_empty() {
             continue;
         }
@@ -145,7 +112,7 @@ fn find_socket_owners(mut unresolved: Vec<u64>) -> BTreeMap<u64, LocalProcess> {
 
 /// What a process is called: its program, or what an interpreter runs.
 fn process_name(pid: u32) -> String {
-    let program = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default().trim().to_owned();
+    let program = procfs::program_name(pid);
     let arguments = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let arguments: Vec<String> =
         arguments.split(|byte| *byte == 0).skip(1).map(|one| String::from_utf8_lossy(one).into_owned()).collect();
@@ -209,19 +176,7 @@ fn interpreted_program(interpreter: &str, arguments: &[String]) -> Option<String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::net::{Ipv4Addr, Ipv6Addr, TcpListener, TcpStream};
-
-    #[test]
-    fn a_line_of_the_table_is_read() {
-        let line = "   3: 0100007F:C3F8 0100007F:2384 01 00000000:00000000 00:00000000 00000000  1000        0 48213 1 0000 20 4 30 10 -1";
-        let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 0xC3F8));
-        let remote = SocketAddr::from((Ipv4Addr::LOCALHOST, 0x2384));
-        assert_eq!(parse_socket_line(line), Some(((local, remote), 48_213)));
-        let six = "00000000000000000000000001000000:2384";
-        assert_eq!(parse_hex_address(six), Some(SocketAddr::from((Ipv6Addr::LOCALHOST, 0x2384))));
-        assert_eq!(parse_hex_address("0000000000000000FFFF00000100007F:2384"), Some(remote), "IPv4 in IPv6");
-        assert_eq!([parse_hex_address(""), parse_hex_address("x:1"), parse_hex_address("0100007F")], [None; 3]);
-    }
+    use std::net::{Ipv4Addr, TcpListener, TcpStream};
 
     #[test]
     #[cfg(target_os = "linux")]

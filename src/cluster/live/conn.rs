@@ -10,12 +10,12 @@
 
 use crate::live::advertised;
 use crate::live::client_link::ClientLink;
-use crate::live::client_processes::canonical_address;
 use crate::live::extra_listener::ListenerEndpoint;
 use crate::live::login::{self, LoginState};
 use crate::live::quotas::ChannelMute;
 use crate::live::request_metrics::RequestMetrics;
 use crate::live::tls::TlsSession;
+use crate::procfs::canonical_address;
 use bytes::{Buf, Bytes, BytesMut};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;

@@ -14,8 +14,8 @@ use crate::options::Durability;
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, Command, CommandExecutor, DisplayRecord, DropCommand, LinkCommand, Predicate, Reply, RunLimit,
-    UserCommand, resolve_selector,
+    BrokerSelector, Command, DisplayRecord, DropCommand, LinkCommand, Predicate, Reply, RunLimit, UserCommand,
+    resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -40,8 +40,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The error of a command that needs time while time is paused.
 pub(super) const PAUSED_ERROR: &str = "paused: `run` continues";
 
-impl CommandExecutor for LiveCluster {
-    fn execute(&self, command: Command) -> Reply {
+impl LiveCluster {
+    /// Executes a command, and blocks until it is done.
+    pub fn execute(&self, command: Command) -> Reply {
         let supervisor = &self.inner;
         if command.needs_running_clock() && supervisor.host.clock.is_paused() {
             return Reply::failed(PAUSED_ERROR);
@@ -77,19 +78,17 @@ impl CommandExecutor for LiveCluster {
         reply
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    pub(super) fn recording(&self) -> Result<Vec<u8>, String> {
         self.inner.refresh_groups(None);
         let recording = self.inner.host.watch().recording();
         recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
     }
 
-    fn recent_events(&self) -> Result<Vec<Value>, String> {
+    pub(super) fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.inner.refresh_groups(Some(Vec::new()));
         Ok(self.inner.host.watch().observer.event_log_json())
     }
-}
 
-impl LiveCluster {
     /// Lets a user log in with a password.
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
         if self.inner.host.clock.is_paused() {

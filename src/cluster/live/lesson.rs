@@ -7,7 +7,7 @@
 use super::LiveCluster;
 use crate::player::{LessonHost, LessonProgress};
 use kafkarium_command::predicate::PredicateResult;
-use kafkarium_command::{Command, CommandExecutor, Predicate, Reply};
+use kafkarium_command::{Command, Predicate, Reply};
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -29,7 +29,7 @@ impl LiveHost {
 
 impl LessonHost for LiveHost {
     fn execute(&mut self, command: Command) -> Reply {
-        CommandExecutor::execute(&self.cluster, command)
+        self.cluster.execute(command)
     }
 
     fn advance_time(&mut self, time: Duration) {
@@ -41,7 +41,7 @@ impl LessonHost for LiveHost {
     }
 
     fn check(&mut self, claim: &Predicate) -> PredicateResult {
-        let reply = CommandExecutor::execute(&self.cluster, Command::Expect { predicate: claim.clone() });
+        let reply = self.cluster.execute(Command::Expect { predicate: claim.clone() });
         match reply {
             Reply::Done { text, .. } => {
                 PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }

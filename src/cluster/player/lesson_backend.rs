@@ -6,7 +6,7 @@
 
 use crate::player::interactive_sim;
 use crate::sim::backend::SimBackend;
-use kafkarium_command::{Command, CommandDoc, CommandExecutor, CommandOutcome, Completion, ProduceDraft, Reply};
+use kafkarium_command::{Command, CommandDoc, CommandOutcome, Completion, ProduceDraft, Reply};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
@@ -42,7 +42,7 @@ impl ForwardingApi {
     }
 }
 
-impl CommandExecutor for ForwardingApi {
+impl ClusterApi for ForwardingApi {
     fn execute(&self, command: Command) -> Reply {
         self.current().execute(command)
     }
@@ -54,9 +54,7 @@ impl CommandExecutor for ForwardingApi {
     fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.current().recent_events()
     }
-}
 
-impl ClusterApi for ForwardingApi {
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         self.current().report(scope)
     }

@@ -6,7 +6,7 @@
 //! Not here: how much virtual time passes, and the view (`interactive`).
 
 use crate::sim::interactive::InteractiveSim;
-use kafkarium_command::{Command, CommandDoc, CommandExecutor, Completion, ProduceDraft, Reply, command_docs};
+use kafkarium_command::{Command, CommandDoc, Completion, ProduceDraft, Reply, command_docs};
 use kafkarium_engine::panics::caught;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
@@ -115,7 +115,7 @@ impl SimBackend {
 
 struct SimApi(Arc<SharedSim>);
 
-impl CommandExecutor for SimApi {
+impl ClusterApi for SimApi {
     fn execute(&self, command: Command) -> Reply {
         let reply = self.0.with_sim(|sim| sim.execute(command));
         self.0.woken.notify_all();
@@ -125,9 +125,7 @@ impl CommandExecutor for SimApi {
     fn recording(&self) -> Result<Vec<u8>, String> {
         Err(NO_RECORDING_ERROR.to_owned())
     }
-}
 
-impl ClusterApi for SimApi {
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         self.0.sim().report(scope)
     }

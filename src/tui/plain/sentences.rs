@@ -225,7 +225,6 @@ pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>)
 /// The result of a command.
 pub fn format_reply(reply: &CommandReply) -> Vec<String> {
     match &reply.outcome {
-        CommandOutcome::Progress(text) => vec![format!("{}: {text}", reply.line)],
         CommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };

@@ -230,7 +230,7 @@ impl<P: ConsoleBackend, W: Write> PlainSession<'_, P, W> {
             self.print_changes(true)?;
             self.out.print_lines(&sentences::format_reply(&reply))?;
             self.has_failed |= matches!(reply.outcome, CommandOutcome::Failed { .. });
-            if !matches!(reply.outcome, CommandOutcome::Progress(_)) && self.pending_command == Some(reply.id) {
+            if self.pending_command == Some(reply.id) {
                 self.pending_command = None;
             }
         }

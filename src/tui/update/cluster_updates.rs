@@ -95,11 +95,6 @@ fn is_clock_command(line: &str) -> bool {
 /// The reply to a command.
 pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
     match reply.outcome {
-        CommandOutcome::Progress(text) => {
-            let title = reply.line;
-            model.toasts.retain(|old| old.title != title);
-            show_toast(model, HeadlineLevel::Notice, title, text);
-        }
         CommandOutcome::Done { summary, output } => {
             model.toasts.retain(|old| old.title != reply.line);
             if model.view.host.world.is_some() && is_clock_command(&reply.line) {

@@ -8,12 +8,14 @@ use kafkarium::cli::exit::ExitStatus;
 use kafkarium_cluster::control_socket::ControlServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::options::DataLocation;
-use kafkarium_command::{Command as Line, CommandExecutor, Reply};
+use kafkarium_command::{Command as Line, Reply};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The program without the user's environment.
 fn kafkarium(home: &Path) -> Command {
@@ -37,13 +39,25 @@ fn home() -> tempfile::TempDir {
 /// Has one broker, 2.
 struct OneBroker;
 
-impl CommandExecutor for OneBroker {
+impl ClusterApi for OneBroker {
     fn execute(&self, command: Line) -> Reply {
         match command.to_string().as_str() {
             "kill 2" => Reply::with_data("Broker 2 is dead.", json!({"brokers": [2]})),
             "wait lost = 1 --within 1s" => Reply::timed_out("lost is 0"),
             line => Reply::failed(format!("`{line}`: there is only broker 2")),
         }
+    }
+
+    fn report(&self, _: &ReportScope) -> ClusterReport {
+        unreachable!("the control socket reads no report")
+    }
+
+    fn events_after(&self, _: u64, _: Duration) -> EventPage {
+        EventPage::default()
+    }
+
+    fn check_ready(&self) -> Result<(), String> {
+        Ok(())
     }
 }
 

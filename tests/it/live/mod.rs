@@ -11,7 +11,7 @@ use kafkarium_cluster::live::LiveBackend;
 use kafkarium_cluster::live::{ClusterEventKind, ExitReason, HostEvent, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
 use kafkarium_command::values::ByteSize;
-use kafkarium_command::{CommandExecutor, CommandOutcome, Reply, parse_line};
+use kafkarium_command::{CommandOutcome, Reply, parse_line};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::view::{
     BrokerState, ConsoleBackend, ViewRequest, WireEnd, WireMessage, WireRequest, WireState,
