@@ -30,6 +30,8 @@ pub mod rpc;
 pub mod share;
 pub mod telemetry;
 #[cfg(test)]
+mod test_cluster;
+#[cfg(test)]
 pub mod testing;
 pub mod time;
 pub mod txn;

@@ -16,6 +16,9 @@ use proptest::test_runner::Config as ProptestConfig;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 
+/// The wall time at time 0: 1 January 2024.
+pub const START_WALL_MS: i64 = 1_704_067_200_000;
+
 /// The number of proptest's cases without `PROPTEST_CASES`.
 const DEFAULT_CASES: u32 = 256;
 
@@ -274,7 +277,7 @@ impl Harness {
         Harness {
             broker: BrokerId(broker),
             now: Instant::ZERO,
-            wall: WallTime(1_704_067_200_000),
+            wall: WallTime(START_WALL_MS),
             rng: Prng::new(u64::from(broker.unsigned_abs())),
             store: MemoryStore::new(),
             sequences: SequenceCounters::default(),
@@ -284,20 +287,19 @@ impl Harness {
 
     /// Runs and finishes one step.
     pub fn step<T>(&mut self, run: impl FnOnce(&mut Ctx<'_>) -> T) -> T {
+        self.with_ctx(|mut cx| {
+            let result = run(&mut cx);
+            cx.finish();
+            result
+        })
+    }
+
+    /// Runs one step that finishes its context itself, as a broker does.
+    pub fn with_ctx<T>(&mut self, run: impl FnOnce(Ctx<'_>) -> T) -> T {
         let mut out = Vec::new();
-        let mut cx = Ctx::new(
-            self.broker,
-            self.now,
-            self.wall,
-            None,
-            &mut self.rng,
-            &mut self.store,
-            &mut self.sequences,
-            &mut out,
-        );
-        let result = run(&mut cx);
-        cx.finish();
-        self.effects.append(&mut out);
+        let Harness { broker, now, wall, rng, store, sequences, effects } = self;
+        let result = run(Ctx::new(*broker, *now, *wall, None, rng, store, sequences, &mut out));
+        effects.append(&mut out);
         result
     }
 

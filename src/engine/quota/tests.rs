@@ -1,8 +1,9 @@
 //! Tests responses to clients with quotas, and how long their connections are muted.
 
-use crate::group::tests::{Cluster, text};
+use crate::group::tests::Cluster;
 use crate::observe::EventKind;
 use crate::quota::image::{QuotaKey, QuotaLimit};
+use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -76,14 +77,16 @@ fn a_producer_beyond_its_quota_waits_and_others_do_not() {
     let throttle_ms = cluster.produce_bytes(3_000, 1).expect("an answer");
     assert!((2_000..2_300).contains(&throttle_ms), "{throttle_ms}");
     assert_eq!(cluster.muted, [u64::try_from(throttle_ms).expect("positive")]);
-    let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &cluster.throttled[..] else {
-        panic!("{:?}", cluster.throttled)
+    let throttled = |cluster: &Cluster| -> Vec<EventKind> {
+        cluster.events(1).filter(|event| matches!(event, EventKind::ClientThrottled { .. })).cloned().collect()
     };
+    let events = throttled(&cluster);
+    let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &events[..] else { panic!("{events:?}") };
     let expected = ("ANONYMOUS", "client", QuotaKey::ProducerByteRate, QuotaLimit::from_integer(1_000));
     assert_eq!((user.as_str(), client_id.as_str(), *quota, *limit), expected);
     // A producer with acks=0 is muted too, and continued throttling emits no further event.
     assert_eq!(cluster.produce_bytes(1_000, 0), None);
-    assert_eq!((cluster.muted.len(), cluster.throttled.len()), (2, 1));
+    assert_eq!((cluster.muted.len(), throttled(&cluster).len()), (2, 1));
     cluster.advance(12_000);
     assert_eq!(cluster.produce_bytes(1_000, 1), Some(0));
     cluster.set_quota(("client-id", Some("client")), "producer_byte_rate", None);
@@ -127,19 +130,20 @@ fn a_batch_beyond_all_windows_comes_once_nothing_else_does() {
 #[test]
 fn slow_requests_throttle_their_client_for_at_most_one_window() {
     let mut cluster = Cluster::new();
-    assert!(!cluster.broker.needs_request_times());
+    assert!(!cluster.broker().needs_request_times());
     cluster.set_quota(("user", None), "request_percentage", Some(10.0));
-    assert!(cluster.broker.needs_request_times());
+    assert!(cluster.broker().needs_request_times());
     let metadata = || Request::Metadata(m::MetadataRequest::default());
     let request_metadata = |cluster: &mut Cluster| match cluster.request(12, metadata()) {
         Response::Metadata(response) => response.throttle_time_ms,
         other => panic!("{other:?}"),
     };
     assert_eq!(request_metadata(&mut cluster), 0);
+    let (now, connection) = (cluster.now, cluster.connection);
     // 1.02 s of usage in ten seconds.
-    cluster.broker.record_request_time(cluster.now(), cluster.connection, 1_020_000_000);
+    cluster.process_mut(1).record_request_time(now, connection, 1_020_000_000);
     assert_eq!(request_metadata(&mut cluster), 200);
-    cluster.broker.record_request_time(cluster.now(), cluster.connection, 5_000_000_000);
+    cluster.process_mut(1).record_request_time(now, connection, 5_000_000_000);
     assert_eq!(request_metadata(&mut cluster), 1_000);
     assert_eq!(cluster.muted, [200, 1_000]);
 }

@@ -1,7 +1,8 @@
 //! Tests when clients may push their metrics, and which pushes are refused.
 
-use crate::group::tests::{Cluster, text};
+use crate::group::tests::Cluster;
 use crate::telemetry::subscriptions::BUILT_IN_SUBSCRIPTION;
+use crate::test_cluster::text;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};

@@ -5,7 +5,8 @@ use super::requests::{self, EXISTING_IDS, group};
 use super::{produce, secured_cluster};
 use crate::access::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use crate::api::find_coordinator::TRANSACTION_KEY;
-use crate::group::tests::{Cluster, text};
+use crate::group::tests::Cluster;
+use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
@@ -233,7 +234,7 @@ fn a_removed_right_ends_at_the_next_request() {
         for index in 0..requests::all(Uuid::nil(), version).len() {
             // DeleteTopics succeeds with its right, so the topic's id changes.
             let current = |cluster: &mut Cluster| {
-                if cluster.broker.image().topic_by_name("orders").is_none() {
+                if cluster.broker().image().topic_by_name("orders").is_none() {
                     cluster.add_topic("orders");
                 }
                 requests::all(cluster.topic_id("orders"), version).swap_remove(index)

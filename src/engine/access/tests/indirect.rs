@@ -8,7 +8,8 @@ use crate::access::acl::ResourceType::{Group, Topic};
 use crate::access::acl::WILDCARD;
 use crate::access::login::ClientIdentity;
 use crate::access::rules::{self, Authorization, Authorizer};
-use crate::group::tests::{Cluster, text};
+use crate::group::tests::Cluster;
+use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -28,7 +29,7 @@ impl Cluster {
     }
 
     fn has_topic(&self, name: &str) -> bool {
-        self.broker.image().topic_by_name(name).is_some()
+        self.broker().image().topic_by_name(name).is_some()
     }
 }
 
@@ -204,7 +205,7 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
     for version in [5, 6] {
         let mut cluster = secured_cluster(|_| {});
         cluster.allow_only(&[(Describe, Topic, "new")]);
-        cluster.is_disk_slow = true;
+        cluster.set_disk_slow(true);
         cluster.send(7, Request::CreateTopics(requests::create_topic("new")));
         assert!(!cluster.has_topic("new"));
         cluster.connect_as(7, "app");
@@ -217,7 +218,7 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
             ),
         };
         let token = cluster.send(version, Request::DeleteTopics(delete));
-        cluster.is_disk_slow = false;
+        cluster.set_disk_slow(false);
         cluster.advance(100);
         let Some(Response::DeleteTopics(response)) = cluster.responses.remove(&token) else { panic!("no response") };
         assert_eq!(response.responses[0].error_code, ErrorCode::UnknownTopicOrPartition.code());
@@ -229,7 +230,7 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
 #[test]
 fn records_for_an_unknown_id_do_not_reach_the_handler() {
     let cluster = secured_cluster(|_| {});
-    let (image, config) = (cluster.broker.image(), &cluster.broker.config().cluster);
+    let (image, config) = (cluster.broker().image(), &cluster.broker().config().cluster);
     let authorizer = Authorizer { image, config, client: &ClientIdentity::anonymous(None), last_denial: None };
     let mut request = requests::all(Uuid::max(), 13).swap_remove(0);
     let Authorization::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {

@@ -28,8 +28,9 @@ mod tokens;
 use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use crate::access::{ConnectionInfo, ListenerAuth, SaslMechanism};
 use crate::config::ClusterConfig;
-use crate::group::tests::{Cluster, text};
+use crate::group::tests::Cluster;
 use crate::io::Input;
+use crate::test_cluster::text;
 use bytes::Bytes;
 use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
@@ -62,7 +63,7 @@ impl Cluster {
     /// Opens a connection, which the next requests use.
     pub(super) fn connect(&mut self, number: u64, info: Arc<ConnectionInfo>) {
         self.connection = ConnectionId(number);
-        self.step(Input::ConnectionOpened { connection: self.connection, arrival: info });
+        self.input(1, Input::ConnectionOpened { connection: self.connection, arrival: info });
     }
 
     /// Opens the connection of a client with a certificate for a user.
@@ -135,7 +136,7 @@ impl Cluster {
     }
 
     fn topic_id(&self, name: &str) -> Uuid {
-        self.broker.image().topic_ids[name].0
+        self.broker().image().topic_ids[name].0
     }
 
     /// Removes all ACLs, and allows `User:app` these operations.
@@ -364,7 +365,7 @@ fn a_regex_matches_only_topics_that_the_member_may_describe() {
     let Response::ConsumerGroupHeartbeat(joined) = cluster.request(1, Request::ConsumerGroupHeartbeat(all)) else {
         panic!("an answer")
     };
-    let orders = cluster.broker.image().topic_ids["orders"].0;
+    let orders = cluster.broker().image().topic_ids["orders"].0;
     let assigned = joined.assignment.expect("it has joined").topic_partitions;
     assert_eq!(assigned.iter().map(|topic| topic.topic_id).collect::<Vec<_>>(), [orders]);
 }

@@ -3,7 +3,7 @@
 
 use crate::access::acl::{Operation, ResourceType};
 use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::group::tests::text;
+use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};

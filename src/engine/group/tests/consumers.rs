@@ -155,7 +155,7 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     assert_eq!(reply.members[0].assignment, reply.members[0].target_assignment);
     assert_eq!(reply.members[0].assignment.topic_partitions[0].topic_name.as_str(), TOPIC);
     assert_eq!(reply.members[0].member_type, 1);
-    let snapshot = cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster).remove(0);
+    let snapshot = cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config).remove(0);
     assert_eq!(
         (consumer_state(&snapshot), snapshot.generation, snapshot.members.len()),
         (Some(ConsumerGroupState::Stable), 2, 2)
@@ -434,14 +434,14 @@ fn an_administrator_removes_members() {
 fn no_response_is_sent_before_its_records_are_committed() {
     let mut cluster = Cluster::new();
     let mut a = Consumer::new("a");
-    cluster.is_disk_slow = true;
+    cluster.set_disk_slow(true);
     let first = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
     // The client repeats the request: nothing changes, but its response has to wait for the commit too.
     let again = cluster.send(1, Request::ConsumerGroupHeartbeat(a.request()));
     assert!(!cluster.responses.contains_key(&first) && !cluster.responses.contains_key(&again));
     assert_eq!(cluster.consumer_describe().error_code, ErrorCode::GroupIdNotFound.code());
-    cluster.is_disk_slow = false;
-    cluster.persist_writes();
+    cluster.set_disk_slow(false);
+    cluster.run_until_idle();
     for token in [first, again] {
         let Some(Response::ConsumerGroupHeartbeat(response)) = cluster.responses.remove(&token) else {
             panic!("an answer")
@@ -514,15 +514,15 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     let mut a = Consumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
     let snapshot = |cluster: &Cluster| {
-        let snapshot = cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster).remove(0);
+        let snapshot = cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config).remove(0);
         (consumer_state(&snapshot), snapshot.rebalances.len())
     };
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1));
-    cluster.is_disk_slow = true;
+    cluster.set_disk_slow(true);
     cluster.send(1, Request::ConsumerGroupHeartbeat(Consumer::new("b").request()));
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1), "it is decided, and committed nowhere");
-    cluster.is_disk_slow = false;
-    cluster.persist_writes();
+    cluster.set_disk_slow(false);
+    cluster.run_until_idle();
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Reconciling), 2));
 }
 

@@ -210,18 +210,18 @@ fn an_assignment_is_returned_only_when_it_is_committed() {
     let token = cluster.join(3, "", |_| {});
     cluster.advance(10);
     let member = cluster.join_response(token).member_id;
-    cluster.is_disk_slow = true;
+    cluster.set_disk_slow(true);
     let syncs = cluster.sync(0, &member, 1, &[(&member, b"all")]);
     cluster.advance(1_000);
     assert!(cluster.responses.is_empty());
     assert_eq!(cluster.describe().group_state.as_str(), "CompletingRebalance");
-    cluster.is_disk_slow = false;
-    cluster.persist_writes();
+    cluster.set_disk_slow(false);
+    cluster.run_until_idle();
     assert_eq!(cluster.sync_response(syncs), (ErrorCode::None, Bytes::from_static(b"all")));
     // A member that takes too long causes a rebalance.
     let again = cluster.join(3, &member, |_| {});
     let generation = cluster.join_response(again).generation_id;
-    cluster.is_disk_slow = true;
+    cluster.set_disk_slow(true);
     let syncs = cluster.sync(0, &member, generation, &[(&member, b"more")]);
     cluster.advance(5_100);
     assert_eq!(cluster.sync_response(syncs).0, ErrorCode::CoordinatorNotAvailable);
@@ -265,7 +265,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
 fn the_next_coordinator_continues_the_last_generation() {
     let mut cluster = Cluster::new();
     let (a, b) = cluster.join_two_members();
-    let snapshot = &cluster.broker.groups().snapshot(cluster.broker.image(), &cluster.config.cluster)[0];
+    let snapshot = &cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config)[0];
     assert_eq!((snapshot.members.len(), snapshot.generation, snapshot.leader.as_deref()), (2, 1, Some(&*a)));
     assert!(snapshot.rebalances[0].cause.ends_with("joined"), "{:?}", snapshot.rebalances);
     let mut cluster = cluster.assert_replay_equals_live();
@@ -298,8 +298,8 @@ fn a_loading_coordinator_accepts_heartbeats() {
             .with_topics(vec![topic]);
         cluster.request(8, Request::OffsetCommit(commit));
     }
-    let (config, harness) = cluster.crash();
-    let mut cluster = Cluster::start(config, harness);
+    cluster.kill(1);
+    cluster.start(1);
     for _ in 0..1_000 {
         if cluster.shards().any(|shard| !shard.is_active()) {
             assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
@@ -307,7 +307,7 @@ fn a_loading_coordinator_accepts_heartbeats() {
             cluster.advance(1_000);
             return assert_eq!(cluster.heartbeat(&a, 1), ErrorCode::None);
         }
-        cluster.wake();
+        assert!(cluster.run_next(cluster.now.plus_millis(60_000)), "a broker always waits for something");
     }
     panic!("nothing to load");
 }

@@ -10,56 +10,33 @@ mod offsets;
 mod streams;
 
 use crate::broker::Broker;
-use crate::config::{BrokerConfig, ClusterConfig, Timing};
+use crate::config::ClusterConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::group::shard::GroupShard;
-use crate::io::{Ctx, Effect, Input, RequestToken};
-use crate::observe::EventKind;
-use crate::testing::Harness;
-use crate::time::Instant;
+use crate::test_cluster::{BrokerFixture, TOPIC, TestCluster, text};
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
-use kafka_protocol::protocol::StrBytes;
-use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
+use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
-use std::collections::{BTreeMap, VecDeque};
+use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 
 const ME: BrokerId = BrokerId(1);
 const GROUP: &str = "billing";
-const TOPIC: &str = "orders";
-
-pub(crate) fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 fn group() -> m::GroupId {
     m::GroupId(text(GROUP))
 }
 
+/// Runs one whole broker.
+#[derive(Default)]
+pub(crate) struct SingleBroker;
+
+impl BrokerFixture for SingleBroker {}
+
 /// A cluster with a single broker.
-pub(crate) struct Cluster {
-    pub broker: Broker,
-    harness: Harness,
-    config: BrokerConfig,
-    unpersisted_writes: VecDeque<u64>,
-    /// The disk does not respond, so nothing is committed.
-    pub is_disk_slow: bool,
-    pub responses: BTreeMap<u64, Response>,
-    headers: BTreeMap<u64, RequestHeader>,
-    last_token: u64,
-    /// The connection of the requests.
-    pub connection: ConnectionId,
-    pub closed: Vec<ConnectionId>,
-    /// The durations for which connections were muted, in milliseconds.
-    pub muted: Vec<u64>,
-    /// The events about throttled clients.
-    pub throttled: Vec<EventKind>,
-    /// The events about refused logins.
-    pub failed_logins: Vec<EventKind>,
-}
+pub(crate) type Cluster = TestCluster<SingleBroker>;
 
 impl Cluster {
     /// A cluster with the topic and a coordinator.
@@ -68,85 +45,34 @@ impl Cluster {
     }
 
     pub fn with_config(change: impl FnOnce(&mut ClusterConfig)) -> Cluster {
-        let mut cluster = ClusterConfig::preset(Timing::Lab, "test", 1);
-        cluster.offsets_topic_num_partitions = 2;
-        change(&mut cluster);
-        let directory = DirectoryId(uuid::Uuid::from_u128(1));
-        let config = BrokerConfig {
-            broker: ME,
-            directory,
-            incarnation: uuid::Uuid::from_u128(2),
-            host: "127.0.0.1".to_owned(),
-            port: 9092,
-            rack: None,
-            initial_voters: BTreeMap::from([(ME, directory)]),
-            cluster,
-        };
-        let harness = Harness::new(ME.0);
-        let mut cluster = Cluster::recover(config, harness);
-        let created = m::create_topics_request::CreatableTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
-            .with_num_partitions(2)
-            .with_replication_factor(1);
-        let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
-        cluster.request(7, Request::CreateTopics(create));
+        let mut cluster = Cluster::stopped(1, 0);
+        cluster.config.offsets_topic_num_partitions = 2;
+        change(&mut cluster.config);
+        cluster.recover();
+        let token = cluster.send_create_topic();
+        cluster.responses.remove(&token).expect("an answer at once");
         cluster.find_coordinator();
         cluster
     }
 
-    fn recover(config: BrokerConfig, harness: Harness) -> Cluster {
-        let mut cluster = Cluster::start(config, harness);
-        cluster.advance(2_000);
-        assert!(cluster.broker.is_active_controller() && !cluster.broker.is_fenced(), "a cluster that works");
-        cluster
+    fn recover(&mut self) {
+        self.start(ME);
+        self.advance(2_000);
+        assert!(self.broker().is_active_controller() && !self.broker().is_fenced(), "a cluster that works");
     }
 
-    /// Starts a broker's process.
-    fn start(config: BrokerConfig, mut harness: Harness) -> Cluster {
-        let mut out = Vec::new();
-        let cx = Ctx::new(
-            ME,
-            harness.now,
-            harness.wall,
-            None,
-            &mut harness.rng,
-            &mut harness.store,
-            &mut harness.sequences,
-            &mut out,
-        );
-        let broker = Broker::recover(config.clone(), cx).expect("a readable store");
-        let mut cluster = Cluster {
-            broker,
-            harness,
-            config,
-            unpersisted_writes: VecDeque::new(),
-            is_disk_slow: false,
-            responses: BTreeMap::new(),
-            headers: BTreeMap::new(),
-            last_token: 0,
-            connection: ConnectionId(1),
-            closed: Vec::new(),
-            muted: Vec::new(),
-            throttled: Vec::new(),
-            failed_logins: Vec::new(),
-        };
-        cluster.execute_effects(out);
-        cluster
+    /// Crashes the process, and starts another one on the same store. The clients connect again.
+    pub fn restart(mut self) -> Cluster {
+        self.kill(ME);
+        (self.responses, self.closed, self.muted) = Default::default();
+        self.connection = ConnectionId(1);
+        self.recover();
+        self.find_coordinator();
+        self
     }
 
-    /// Crashes the process. Returns what the next one starts with.
-    fn crash(self) -> (BrokerConfig, Harness) {
-        let Cluster { config, mut harness, .. } = self;
-        harness.effects.clear();
-        (BrokerConfig { incarnation: uuid::Uuid::from_u128(u128::from(harness.now.0)), ..config }, harness)
-    }
-
-    /// Crashes the process, and starts another one on the same store.
-    pub fn restart(self) -> Cluster {
-        let (config, harness) = self.crash();
-        let mut cluster = Cluster::recover(config, harness);
-        cluster.find_coordinator();
-        cluster
+    pub fn broker(&self) -> &Broker {
+        self.process(ME)
     }
 
     fn find_coordinator(&mut self) {
@@ -167,99 +93,19 @@ impl Cluster {
         panic!("no coordinator");
     }
 
-    pub fn step(&mut self, input: Input) {
-        let mut out = Vec::new();
-        let cx = Ctx::new(
-            ME,
-            self.harness.now,
-            self.harness.wall,
-            None,
-            &mut self.harness.rng,
-            &mut self.harness.store,
-            &mut self.harness.sequences,
-            &mut out,
-        );
-        self.broker.step(cx, input);
-        self.execute_effects(out);
-    }
-
-    fn execute_effects(&mut self, effects: Vec<Effect>) {
-        for effect in effects {
-            match effect {
-                Effect::Persist { seq, .. } => self.unpersisted_writes.push_back(seq),
-                Effect::Respond { token, response } => {
-                    // Every response is encoded in its version.
-                    let header = &self.headers[&token.0];
-                    let frame = encode_response(header, &response).expect("encodes").to_bytes();
-                    let (_, read) = decode_response(header.api, header.version, frame.slice(4..)).expect("readable");
-                    assert!(self.responses.insert(token.0, read).is_none(), "one answer a request");
-                }
-                Effect::CloseConnection(connection) => self.closed.push(connection),
-                Effect::Mute { milliseconds, .. } => self.muted.push(milliseconds),
-                Effect::Emit(event) if matches!(event.kind, EventKind::ClientThrottled { .. }) => {
-                    self.throttled.push(event.kind);
-                }
-                Effect::Emit(event) if matches!(event.kind, EventKind::AuthenticationFailed { .. }) => {
-                    self.failed_logins.push(event.kind);
-                }
-                _ => {}
-            }
-        }
-    }
-
-    /// Continues everything that only waits for the disk.
-    fn persist_writes(&mut self) {
-        while !self.is_disk_slow
-            && let Some(seq) = self.unpersisted_writes.pop_front()
-        {
-            self.step(Input::Persisted { seq });
-        }
-    }
-
-    pub fn advance(&mut self, milliseconds: u64) {
-        let until = self.harness.now.plus_millis(milliseconds);
-        self.persist_writes();
-        while self.broker.next_wake().is_some_and(|wake| wake.at <= until) {
-            self.wake();
-        }
-        let left = until.since(self.harness.now).as_millis();
-        self.harness.advance(u64::try_from(left).expect("short"));
-    }
-
-    /// Advances the time to the broker's next timer, and wakes the broker.
-    fn wake(&mut self) {
-        let wake = self.broker.next_wake().expect("a broker always waits for something");
-        let later = wake.at.since(self.harness.now).as_nanos();
-        self.harness.advance(u64::try_from(later.div_ceil(1_000_000)).expect("short"));
-        self.step(Input::Wake);
-        self.persist_writes();
+    /// While the disk does not respond, nothing is committed.
+    pub fn set_disk_slow(&mut self, is_slow: bool) {
+        self.slow_disks = is_slow.then_some(ME).into_iter().collect();
     }
 
     /// Sends a request, and returns the number of its response.
     pub fn send(&mut self, version: i16, request: Request) -> u64 {
-        self.last_token += 1;
-        let token = self.last_token;
-        let header = RequestHeader {
-            api: request.api(),
-            version,
-            correlation_id: 1,
-            client_id: Some("client".to_owned()),
-            client_host: None,
-        };
-        self.headers.insert(token, header.clone());
-        self.step(Input::Request { token: RequestToken(token), connection: self.connection, header, request });
-        self.persist_writes();
-        token
+        self.send_to(ME, version, request)
     }
 
     /// The number of writes to the store: to any log, and to its other data.
     pub fn write_count(&self) -> usize {
-        self.harness.store.ops().len()
-    }
-
-    /// The broker's time.
-    pub fn now(&self) -> Instant {
-        self.harness.now
+        self.store(ME).ops().len()
     }
 
     pub fn request(&mut self, version: i16, request: Request) -> Response {
@@ -268,7 +114,7 @@ impl Cluster {
     }
 
     fn shards(&self) -> impl Iterator<Item = &GroupShard> {
-        self.broker.groups().shards()
+        self.broker().groups().shards()
     }
 
     /// A replay of the log results in exactly the coordinator's state.
@@ -391,7 +237,7 @@ fn a_groups_partition_matches_javas_hash_code() {
 #[test]
 fn clients_can_only_delete_the_internal_topic() {
     let mut cluster = Cluster::new();
-    let image = cluster.broker.image();
+    let image = cluster.broker().image();
     let topic = image.topic_by_name(OFFSETS_TOPIC).expect("the topic");
     assert_eq!(topic.partitions.len(), 2);
     let policy = crate::controller::record::ConfigResource::Topic(OFFSETS_TOPIC.to_owned());
@@ -418,7 +264,7 @@ fn clients_can_only_delete_the_internal_topic() {
         panic!("an answer")
     };
     assert_eq!(deleted.responses[0].error_code, 0);
-    assert!(cluster.broker.image().topic_by_name(OFFSETS_TOPIC).is_none());
+    assert!(cluster.broker().image().topic_by_name(OFFSETS_TOPIC).is_none());
     cluster.find_coordinator();
-    assert!(cluster.broker.image().topic_by_name(OFFSETS_TOPIC).is_some(), "created again when a group needs it");
+    assert!(cluster.broker().image().topic_by_name(OFFSETS_TOPIC).is_some(), "created again when a group needs it");
 }

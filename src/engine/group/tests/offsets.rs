@@ -156,15 +156,15 @@ fn only_members_of_the_current_generation_can_commit() {
 fn an_unreplicated_commit_is_neither_acknowledged_nor_fetched() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.commit(8, 1, "", -1), ErrorCode::None);
-    cluster.is_disk_slow = true;
+    cluster.set_disk_slow(true);
     let token = cluster.send(8, Request::OffsetCommit(commit(TOPIC, 2, "", -1)));
     cluster.advance(1_000);
     assert!(cluster.responses.is_empty());
     assert_eq!(cluster.fetch_offset(), 1);
     cluster.advance(5_000);
     assert_eq!(commit_error(cluster.responses.remove(&token)), ErrorCode::CoordinatorNotAvailable);
-    cluster.is_disk_slow = false;
-    cluster.persist_writes();
+    cluster.set_disk_slow(false);
+    cluster.run_until_idle();
     assert_eq!(cluster.fetch_offset(), 2, "late is not never");
     cluster.assert_replay_equals_live();
 }
@@ -241,8 +241,8 @@ fn a_stalled_coordinator_returns_no_offsets_until_its_metadata_is_current() {
     let mut cluster = Cluster::new();
     cluster.request(2, Request::OffsetCommit(commit(TOPIC, 7, "", -1)));
     assert_eq!(cluster.fetch_offset(), 7);
-    let config = &cluster.config.cluster;
-    cluster.harness.advance(config.broker_session_timeout_ms - config.broker_heartbeat_interval_ms);
+    let config = &cluster.config;
+    cluster.now = cluster.now.plus_millis(config.broker_session_timeout_ms - config.broker_heartbeat_interval_ms);
     let topics =
         vec![OffsetFetchRequestTopic::default().with_name(m::TopicName(text(TOPIC))).with_partition_indexes(vec![0])];
     let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(topics));
@@ -281,7 +281,7 @@ fn a_group_with_an_empty_id_has_offsets_and_no_members() {
 #[test]
 fn from_version_10_on_a_topic_is_identified_by_its_id() {
     let mut cluster = Cluster::new();
-    let ours = cluster.broker.image().topic_ids[TOPIC];
+    let ours = cluster.broker().image().topic_ids[TOPIC];
     let other = TopicId(uuid::Uuid::from_u128(99));
     let mut commit_error = |id: TopicId, number: i32| {
         let mut commit = commit(TOPIC, 7, "", -1);

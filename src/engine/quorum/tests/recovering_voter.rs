@@ -18,14 +18,14 @@ fn with_leader(voters: i32) -> (World, BrokerId) {
     let leader = world.leader().expect("it was just there");
     for _ in 0..5 {
         assert!(world.write(leader));
-        world.run(50);
+        world.advance(50);
     }
     (world, leader)
 }
 
 /// Changes a store as if its journal was damaged: the log ends earlier, with a note.
 fn damage(world: &mut World, broker: BrokerId, left: i64) {
-    let store = &mut world.node(broker).harness.store;
+    let store = world.store_mut(broker);
     store.write(StorageOp::Truncate { log: LogId::METADATA, end_offset: left });
     store.write(StorageOp::DeleteMeta { key: STATE_KEY.to_owned() });
     let loss = LogLoss { from: left, until: None, is_certain: true, reason: "a bad byte".to_owned() };
@@ -35,7 +35,7 @@ fn damage(world: &mut World, broker: BrokerId, left: i64) {
 }
 
 fn losses(world: &World, broker: BrokerId) -> StoreLosses {
-    StoreLosses::read(&world.nodes[&broker].harness.store)
+    StoreLosses::read(world.store(broker))
 }
 
 fn kill_all(world: &mut World) {
@@ -64,7 +64,7 @@ fn a_recovering_voter_waits_for_all_other_voters() {
     let other = world.ids().into_iter().find(|broker| *broker != leader).expect("there are three");
     world.start(leader);
     world.start(other);
-    world.run(60 * SECOND);
+    world.advance(60 * SECOND);
     assert_eq!(world.leader(), None, "who is not there may have what was committed");
     world.start_all();
     world.run_until(3 * SECOND, "somebody leads", |world| world.leader().is_some());
@@ -94,7 +94,7 @@ fn a_recovering_voter_elects_no_candidate_that_is_behind_another_voter() {
     // No intact voter can win without it, and it receives requests of both.
     world.cut_links.extend([(leader, lagging), (damaged, leader)]);
     world.start_all();
-    world.run(60 * SECOND);
+    world.advance(60 * SECOND);
     assert_eq!(world.leader(), None, "who has everything does not hear that it is elected");
     assert!(world.quorum(damaged).is_recovering());
     world.heal();
@@ -121,12 +121,12 @@ fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
     let epoch = world.quorum(damaged).epoch() + 5;
     let rejection = |world: &mut World, candidate, epoch, end| {
         let request = vote(world, candidate, epoch, end);
-        world.request(damaged, candidate, request);
+        world.request_as_peer(damaged, candidate, request);
         world.quorum(damaged).snapshot().vote_decisions.last().expect("it was asked").rejection
     };
     assert_eq!(rejection(&mut world, leader, epoch, 100), Some(VoteRejection::Recovering), "nobody has had a turn");
     assert_eq!(rejection(&mut world, lagging, epoch, 90), Some(VoteRejection::Recovering));
-    world.run(10 * SECOND);
+    world.advance(10 * SECOND);
     assert_eq!(
         rejection(&mut world, leader, epoch, 100),
         Some(VoteRejection::Recovering),
@@ -192,13 +192,13 @@ fn a_single_damaged_voter_leads_at_once_and_reports_the_loss() {
     world.run_until(20, "it leads", |world| world.leader() == Some(id(1)));
     world.kill(id(1));
     // The checks must not expect its log.
-    (world.committed, world.node(id(1)).events) = Default::default();
+    world.fixture.committed.clear();
+    world.node(id(1)).events.clear();
     damage(&mut world, id(1), 0);
     world.start(id(1));
-    let is_reported = world.nodes[&id(1)].events.iter().any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
+    let is_reported = world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
     world.run_until(20, "it leads again", |world| world.quorum(id(1)).is_leader());
-    let is_reported =
-        is_reported || world.nodes[&id(1)].events.iter().any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
+    let is_reported = is_reported || world.events(id(1)).any(|event| matches!(event, EventKind::LeadsWithLoss { .. }));
     assert!(is_reported && losses(&world, id(1)).is_empty());
 }
 
@@ -206,7 +206,7 @@ fn a_single_damaged_voter_leads_at_once_and_reports_the_loss() {
 fn votes_and_snapshots_that_cannot_be_decoded_are_fetched_again() {
     let (mut world, leader) = with_leader(3);
     kill_all(&mut world);
-    let store: &mut MemoryStore = &mut world.node(leader).harness.store;
+    let store: &mut MemoryStore = world.store_mut(leader);
     store.write(StorageOp::PutMeta { key: STATE_KEY.to_owned(), value: Bytes::from_static(b"{") });
     world.start_all();
     assert!(world.quorum(leader).is_recovering() && losses(&world, leader).values.is_some());

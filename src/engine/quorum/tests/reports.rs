@@ -15,7 +15,7 @@ fn snapshot(world: &World, broker: BrokerId) -> QuorumSnapshot {
 fn with_leader() -> (World, BrokerId, Vec<BrokerId>) {
     let mut world = World::started(3, 3, 0);
     world.run_until(1_000, "a leader is elected", |world| world.leader().is_some());
-    world.run(300);
+    world.advance(300);
     let leader = world.leader().expect("it was just there");
     let others = world.ids().into_iter().filter(|id| *id != leader).collect();
     (world, leader, others)
@@ -36,7 +36,7 @@ fn a_voter_reports_why_it_rejects_a_vote() {
         pre_vote: true,
     };
     let mut reason = |from: BrokerId, request: VoteRequest| {
-        world.request(voter, from, PeerRequest::Vote(request));
+        world.request_as_peer(voter, from, PeerRequest::Vote(request));
         snapshot(&world, voter).vote_decisions.last().expect("it was asked").rejection
     };
     assert_eq!(reason(requester, base.clone()), Some(VoteRejection::HasLeader(leader)));

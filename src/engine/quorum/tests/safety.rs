@@ -37,10 +37,10 @@ fn run_seed(seed: u64) -> World {
     let voters = [1, 2, 3, 3, 3, 5][usize::try_from(rng.below(6)).expect("an index")];
     let mut world = World::new(seed, voters, i32::from(rng.chance(1, 3)));
     if swarm.snapshots {
-        world.cluster.metadata_snapshot_bytes = 600;
+        world.config.metadata_snapshot_bytes = 600;
     }
     if swarm.small_fetches {
-        world.fetch_max_bytes = 1;
+        world.fixture.fetch_max_bytes = 1;
     }
     world.start_all();
     for _ in 0..40 {
@@ -53,7 +53,7 @@ fn run_seed(seed: u64) -> World {
             for leader in leaders {
                 world.write(leader);
             }
-            world.run(rng.range(1, 40));
+            world.advance(rng.range(1, 40));
         }
     }
     heal_and_check(&mut world);
@@ -68,7 +68,7 @@ fn inject_fault(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
     let ids = world.ids();
     let a = *rng.pick(&ids).expect("there are brokers");
     let b = *rng.pick(&ids).expect("there are brokers");
-    let is_up = world.nodes[&a].process.is_some();
+    let is_up = world.is_up(a);
     match rng.below(9) {
         0 if swarm.crashes && is_up => world.power_loss(a),
         1 if swarm.crashes && is_up => world.kill(a),
@@ -81,8 +81,8 @@ fn inject_fault(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
         }
         5 if swarm.cuts => world.isolate(a),
         6 => world.heal(),
-        7 if swarm.loss => world.loss_percent = rng.below(30),
-        8 if swarm.slow_disks => world.persist_us = rng.range(100, 40_000),
+        7 if swarm.loss => world.latency().loss_percent = rng.below(30),
+        8 if swarm.slow_disks => world.latency().persist_us = rng.range(100, 40_000),
         _ if swarm.wipes => wipe_if_safe(world, a),
         _ => {}
     }
@@ -113,12 +113,12 @@ fn start_competing_elections(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
     }
     ids.retain(|id| *id != b && *id != a);
     for victim in ids.into_iter().take(usize::try_from(rng.below(3)).expect("a count")) {
-        world.run(rng.range(0, 5));
+        world.advance(rng.range(0, 5));
         if rng.chance(1, 2) {
             // It does not learn of the new leader.
             world.cut_links.insert((a, victim));
         }
-        if swarm.crashes && world.nodes[&victim].process.is_some() {
+        if swarm.crashes && world.is_up(victim) {
             world.power_loss(victim);
             world.start(victim);
         } else if swarm.wipes {
@@ -128,7 +128,7 @@ fn start_competing_elections(world: &mut World, swarm: &Swarm, rng: &mut Prng) {
     if is_later {
         start_election(world, b);
     }
-    world.run(rng.range(0, 40));
+    world.advance(rng.range(0, 40));
 }
 
 /// A wiped broker has lost its votes and records. The quorum tolerates one at a time: all other voters are intact and
@@ -151,11 +151,11 @@ fn wipe_if_safe(world: &mut World, id: BrokerId) {
 
 fn heal_and_check(world: &mut World) {
     world.heal();
-    world.persist_us = 3_000;
+    world.latency().persist_us = 3_000;
     world.start_all();
     world.run_until(10_000, "a leader is elected", |world| world.leader().is_some());
     // This may be an old leader that does not know of a newer epoch yet.
-    world.run(1_000);
+    world.advance(1_000);
     world.run_until(10_000, "a leader stays", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
     assert!(world.write(leader));
@@ -165,7 +165,7 @@ fn heal_and_check(world: &mut World) {
             && world.quorum(leader).voters().iter().all(|(id, directory)| world.nodes[id].directory == *directory)
     });
     world.check_log_matching();
-    let image = &world.nodes[&leader].process.as_ref().expect("it runs").image;
+    let image = &world.process(leader).image;
     for node in world.nodes.values() {
         let theirs = &node.process.as_ref().expect("it runs").image;
         assert!(theirs.end_offset != image.end_offset || theirs == image, "the same log gives the same image");
@@ -189,5 +189,5 @@ fn random_runs_keep_all_invariants_and_recover() {
 #[test]
 fn a_seed_repeats_its_world_step_by_step() {
     let (a, b) = (run_seed(7), run_seed(7));
-    assert_eq!((a.steps, a.now, &a.committed), (b.steps, b.now, &b.committed));
+    assert_eq!((a.steps, a.now, &a.fixture.committed), (b.steps, b.now, &b.fixture.committed));
 }

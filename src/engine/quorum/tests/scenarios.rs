@@ -31,14 +31,14 @@ fn write_and_commit(world: &mut World, leader: BrokerId) {
 }
 
 fn has_event(world: &World, id: BrokerId, is_it: impl Fn(&EventKind) -> bool) -> bool {
-    world.nodes[&id].events.iter().any(is_it)
+    world.events(id).any(is_it)
 }
 
 #[test]
 fn a_single_voter_leads_without_waiting_for_a_timeout() {
     let mut world = World::started(1, 1, 0);
     world.run_until(20, "it leads", |world| world.leader() == Some(id(1)));
-    world.run(5 * SECOND);
+    world.advance(5 * SECOND);
     assert_eq!(world.quorum(id(1)).epoch(), 1);
     world.kill(id(1));
     world.start(id(1));
@@ -59,9 +59,9 @@ fn three_fresh_brokers_have_a_leader_before_an_election_timeout_has_passed() {
 #[test]
 fn an_idle_quorum_holds_no_election_and_sends_few_messages() {
     let (mut world, leader) = with_leader(3, 1);
-    world.run(SECOND);
+    world.advance(SECOND);
     let (epoch, steps) = (world.quorum(leader).epoch(), world.steps);
-    world.run(10 * SECOND);
+    world.advance(10 * SECOND);
     assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
     assert!(world.steps - steps < 1_200, "{} steps in ten idle seconds of three who fetch", world.steps - steps);
 }
@@ -73,9 +73,9 @@ fn a_flapping_link_does_not_depose_the_leader() {
     let flapping = others(&world, leader)[0];
     for _ in 0..10 {
         world.isolate(flapping);
-        world.run(900);
+        world.advance(900);
         world.heal();
-        world.run(200);
+        world.advance(200);
         write_and_commit(&mut world, leader);
     }
     assert!(has_event(&world, flapping, |e| matches!(e, EventKind::QuorumRole { to: QuorumRole::Prospective, .. })));
@@ -89,7 +89,7 @@ fn a_link_cut_in_one_direction_does_not_depose_the_leader() {
         let epoch = world.quorum(leader).epoch();
         let victim = others(&world, leader)[0];
         world.cut_links.insert(if is_deaf { (leader, victim) } else { (victim, leader) });
-        world.run(5 * SECOND);
+        world.advance(5 * SECOND);
         assert_eq!((world.leader(), world.quorum(leader).epoch()), (Some(leader), epoch));
         world.heal();
         world.run_until(SECOND, "it follows again", |world| world.quorum(victim).leader() == Some(leader));
@@ -112,7 +112,7 @@ fn a_leader_cut_off_resigns_and_the_others_elect_another() {
 #[test]
 fn a_leader_whose_process_ends_is_replaced_soon_after_the_fetch_timeout() {
     let (mut world, old) = with_leader(3, 0);
-    world.run(SECOND);
+    world.advance(SECOND);
     world.kill(old);
     world.run_until(600, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
 }
@@ -120,7 +120,7 @@ fn a_leader_whose_process_ends_is_replaced_soon_after_the_fetch_timeout() {
 #[test]
 fn observers_find_the_next_leader_while_the_last_one_is_unreachable() {
     let (mut world, old) = with_leader(3, 12);
-    world.run(SECOND);
+    world.advance(SECOND);
     world.kill(old);
     world.run_until(600, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
     let new = world.leader();
@@ -132,10 +132,10 @@ fn observers_find_the_next_leader_while_the_last_one_is_unreachable() {
 fn a_leader_that_stops_hands_over_at_once() {
     let (mut world, old) = with_leader(3, 0);
     write_and_commit(&mut world, old);
-    world.run(200);
+    world.advance(200);
     world.step(old, |process, cx| process.quorum.resign(cx, &mut process.rpc));
     world.run_until(100, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
-    world.run(5 * SECOND);
+    world.advance(5 * SECOND);
     assert!(world.leader() != Some(old), "whoever stops does not stand again");
     assert!(world.quorum(old).leader().is_some(), "it goes on following");
 }
@@ -144,7 +144,8 @@ fn a_leader_that_stops_hands_over_at_once() {
 fn a_split_vote_resolves() {
     for seed in 0..20 {
         let mut world = World::new(seed, 3, 0);
-        (world.delay_us, world.persist_us) = (1, 1);
+        let latency = world.latency();
+        (latency.delay_us, latency.persist_us) = (1, 1);
         for broker in [id(2), id(3)] {
             world.start(broker);
         }
@@ -179,20 +180,24 @@ fn vote(candidate: i32, voter_directory: Option<DirectoryId>, epoch: i32) -> Pee
 fn a_vote_is_synced_before_its_response_and_survives_a_crash() {
     let mut world = World::new(1, 3, 0);
     world.start(id(2));
-    world.run(20);
-    assert_eq!(world.request(id(2), id(1), vote(1, None, 5)), None, "nothing is said before it is safe");
+    world.advance(20);
+    assert_eq!(world.request_as_peer(id(2), id(1), vote(1, None, 5)), None, "nothing is said before it is safe");
     world.power_loss_of_all_unsynced(id(2));
     world.start(id(2));
     assert_eq!(world.quorum(id(2)).epoch(), 0, "what was not synced was not promised");
-    world.run(20);
-    assert_eq!(world.request(id(2), id(1), vote(1, None, 5)), None);
-    world.run(20);
+    world.advance(20);
+    assert_eq!(world.request_as_peer(id(2), id(1), vote(1, None, 5)), None);
+    world.advance(20);
     world.power_loss_of_all_unsynced(id(2));
     world.start(id(2));
-    world.run(20);
-    let Some(PeerResponse::Vote(refused)) = world.request(id(2), id(3), vote(3, None, 5)) else { panic!("an answer") };
+    world.advance(20);
+    let Some(PeerResponse::Vote(refused)) = world.request_as_peer(id(2), id(3), vote(3, None, 5)) else {
+        panic!("an answer")
+    };
     assert!(!refused.vote_granted && refused.epoch == 5);
-    let Some(PeerResponse::Vote(again)) = world.request(id(2), id(1), vote(1, None, 5)) else { panic!("an answer") };
+    let Some(PeerResponse::Vote(again)) = world.request_as_peer(id(2), id(1), vote(1, None, 5)) else {
+        panic!("an answer")
+    };
     assert!(again.vote_granted, "the same candidate may ask again");
 }
 
@@ -223,7 +228,7 @@ fn a_minority_cannot_commit_and_what_it_wrote_is_cut() {
 #[test]
 fn records_of_earlier_epochs_are_committed_only_with_one_of_the_leaders_own() {
     let mut world = World::new(3, 3, 0);
-    world.fetch_max_bytes = 1;
+    world.fixture.fetch_max_bytes = 1;
     world.start_all();
     world.run_until(SECOND, "a leader is elected", |world| world.leader().is_some());
     let leader = world.leader().expect("it was just there");
@@ -249,7 +254,7 @@ fn an_observer_far_behind_fetches_the_snapshot() {
     world.run_until(SECOND, "it follows", |world| world.role(observer) == QuorumRole::Observer);
     world.kill(observer);
     for broker in [id(1), id(2), id(3)] {
-        world.node(broker).process.as_mut().expect("it runs").quorum.settings.snapshot_bytes = 1_000;
+        world.process_mut(broker).quorum.settings.snapshot_bytes = 1_000;
     }
     for _ in 0..40 {
         write_and_commit(&mut world, leader);
@@ -257,22 +262,19 @@ fn an_observer_far_behind_fetches_the_snapshot() {
     let snapshot = world.quorum(leader).snapshot();
     assert!(snapshot.log_start > 20, "the log starts at a snapshot");
     assert_eq!(
-        world.nodes[&leader].harness.store.batches(kafkarium_protocol::ids::LogId::METADATA)[0].header.base_offset,
+        world.store(leader).batches(kafkarium_protocol::ids::LogId::METADATA)[0].header.base_offset,
         snapshot.log_start
     );
     assert!(world.quorum(leader).snapshots.len() == 2, "one older snapshot stays");
     world.start(observer);
     world.run_until(SECOND, "it has caught up", |world| world.quorum(observer).high_watermark() >= snapshot.log_end);
     assert!(has_event(&world, observer, |e| matches!(e, EventKind::SnapshotLoaded { .. })));
-    assert_eq!(
-        world.nodes[&observer].process.as_ref().expect("it runs").image,
-        world.nodes[&leader].process.as_ref().expect("it runs").image
-    );
+    assert_eq!(world.process(observer).image, world.process(leader).image);
     world.power_loss_of_all_unsynced(leader);
     world.start(leader);
     world.run_until(2 * SECOND, "a leader is elected", |world| world.leader().is_some());
-    world.run(SECOND);
-    let image = |id| &world.nodes[&id].process.as_ref().expect("it runs").image;
+    world.advance(SECOND);
+    let image = |id| &world.process(id).image;
     assert_eq!(image(leader), image(observer), "a snapshot and the log behind it give the same image after a crash");
 }
 
@@ -298,8 +300,8 @@ fn a_voter_that_cannot_use_the_log_yet_counts_as_alive() {
         is_in_doubt: false,
     };
     for _ in 0..20 {
-        world.request(leader, voters[0], PeerRequest::QuorumFetch(request.clone()));
-        world.run(100);
+        world.request_as_peer(leader, voters[0], PeerRequest::QuorumFetch(request.clone()));
+        world.advance(100);
         assert_eq!(world.role(leader), QuorumRole::Leader);
     }
     world.run_until(2 * SECOND, "now it is silent", |world| world.role(leader) == QuorumRole::Resigned);
@@ -325,14 +327,14 @@ fn a_wiped_voter_is_readmitted_when_it_has_caught_up() {
         EventKind::VotersChanged { voters } => Some(voters.len()),
         _ => None,
     };
-    let changes: Vec<usize> = world.nodes[&leader].events.iter().filter_map(change).collect();
+    let changes: Vec<usize> = world.events(leader).filter_map(change).collect();
     assert!(changes.ends_with(&[2, 3]), "the old disk goes first, then the new one comes: {changes:?}");
     write_and_commit(&mut world, leader);
     // From here on it votes: it can commit with the leader, and elect another.
     world.kill(bystander);
     write_and_commit(&mut world, leader);
     world.start(bystander);
-    world.run(500);
+    world.advance(500);
     world.kill(leader);
     world.run_until(SECOND, "the others elect", |world| world.leader().is_some());
 }
@@ -344,11 +346,11 @@ fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
     write_and_commit(&mut world, leader);
     let old = world.quorum(leader).voters()[&wiped];
     world.kill(stopped);
-    world.run(SECOND);
+    world.advance(SECOND);
     world.kill(wiped);
     world.wipe(wiped);
     world.start(wiped);
-    world.run(3 * SECOND);
+    world.advance(3 * SECOND);
     assert_eq!(world.leader(), None, "one intact voter of three leads nobody");
     assert_eq!(world.quorum(leader).voters()[&wiped], old);
     world.start(stopped);
@@ -359,7 +361,7 @@ fn a_wiped_voter_is_not_readmitted_without_a_majority_of_intact_ones() {
 fn the_voters_change_only_by_a_leader_that_knows_what_is_committed() {
     let (mut world, leader) = with_leader(3, 1);
     world.run_until(SECOND, "the observer follows", |world| world.role(id(4)) == QuorumRole::Observer);
-    world.run(300);
+    world.advance(300);
     let new = DirectoryId(Uuid::from_u128(77));
     let mut change = |broker, voter, directory| {
         world.step(broker, |process, cx| process.quorum.request_voter_change(cx, voter, directory))
@@ -418,7 +420,7 @@ fn no_voter_is_removed_if_the_others_could_not_commit_it() {
     world.kill(stopped);
     let still_leads = |world: &World| world.quorum(leader).is_leader();
     for _ in 0..20 {
-        world.run(100);
+        world.advance(100);
         assert!(still_leads(&world), "two of three are a majority");
     }
     let removed = world.step(leader, |process, cx| process.quorum.remove_voter(cx, left, directory));
@@ -429,7 +431,7 @@ fn no_voter_is_removed_if_the_others_could_not_commit_it() {
 fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     let (mut world, leader) = with_leader(3, 0);
     let follower = others(&world, leader)[0];
-    world.run(300);
+    world.advance(300);
     let epoch = world.quorum(leader).epoch();
     let mut fetch_error = |to, epoch| {
         let request = QuorumFetchRequest {
@@ -442,7 +444,7 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
             max_wait_ms: 0,
             is_in_doubt: false,
         };
-        match world.request(to, id(3), PeerRequest::QuorumFetch(request)) {
+        match world.request_as_peer(to, id(3), PeerRequest::QuorumFetch(request)) {
             Some(PeerResponse::QuorumFetch(response)) => (response.error, response.leader),
             other => panic!("an answer to a Fetch: {other:?}"),
         }
@@ -451,7 +453,7 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     assert_eq!(fetch_error(leader, epoch + 1), (ErrorCode::UnknownLeaderEpoch, Some(leader)));
     assert_eq!(fetch_error(follower, epoch), (ErrorCode::NotLeaderOrFollower, Some(leader)));
     assert_eq!(fetch_error(leader, epoch), (ErrorCode::None, Some(leader)));
-    let mut vote_error = |candidate: i32, directory, epoch| match world.request(
+    let mut vote_error = |candidate: i32, directory, epoch| match world.request_as_peer(
         follower,
         id(candidate),
         vote(candidate, directory, epoch),
@@ -464,11 +466,11 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
     assert_eq!(vote_error(3, Some(DirectoryId(Uuid::nil())), epoch + 1), ErrorCode::InvalidVoterKey);
     assert_eq!(vote_error(3, None, epoch), ErrorCode::None);
     let begin = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: epoch - 1, leader });
-    let reply = world.request(follower, leader, begin);
+    let reply = world.request_as_peer(follower, leader, begin);
     assert!(matches!(reply, Some(PeerResponse::BeginQuorumEpoch(r)) if r.error == ErrorCode::FencedLeaderEpoch));
     let snapshot = SnapshotId { end_offset: 1, epoch };
     let request = FetchSnapshotRequest { epoch, replica: follower, snapshot, position: 0, max_bytes: 9 };
-    let reply = world.request(leader, follower, PeerRequest::FetchSnapshot(request));
+    let reply = world.request_as_peer(leader, follower, PeerRequest::FetchSnapshot(request));
     assert!(matches!(reply, Some(PeerResponse::FetchSnapshot(r)) if r.error == ErrorCode::SnapshotNotFound));
     assert_eq!(world.quorum(follower).epoch(), epoch, "none of this moved anybody");
 }
@@ -476,7 +478,7 @@ fn requests_of_other_epochs_or_to_the_wrong_broker_get_kafkas_errors() {
 #[test]
 fn a_follower_with_an_active_leader_rejects_pre_votes() {
     let (mut world, leader) = with_leader(3, 0);
-    world.run(300);
+    world.advance(300);
     let (follower, requester) = (others(&world, leader)[0], others(&world, leader)[1]);
     let epoch = world.quorum(leader).epoch();
     let request = VoteRequest {
@@ -489,11 +491,11 @@ fn a_follower_with_an_active_leader_rejects_pre_votes() {
         pre_vote: true,
     };
     for voter in [follower, leader] {
-        let response = world.request(voter, requester, PeerRequest::Vote(request.clone()));
+        let response = world.request_as_peer(voter, requester, PeerRequest::Vote(request.clone()));
         assert!(matches!(response, Some(PeerResponse::Vote(r)) if !r.vote_granted && r.leader == Some(leader)));
     }
     world.kill(leader);
     world.run_until(SECOND, "it misses its leader", |world| world.role(follower) == QuorumRole::Prospective);
-    let response = world.request(follower, requester, PeerRequest::Vote(request));
+    let response = world.request_as_peer(follower, requester, PeerRequest::Vote(request));
     assert!(matches!(response, Some(PeerResponse::Vote(r)) if r.vote_granted));
 }

@@ -31,8 +31,8 @@ fn fetch(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequest {
 const NO_SESSION: (i32, i32) = (0, -1);
 
 impl World {
-    fn fetch_response(&mut self, broker: i32, token: u64) -> Option<FetchReply> {
-        match self.response(broker, token)? {
+    fn fetch_response(&mut self, token: u64) -> Option<FetchReply> {
+        match self.responses.remove(&token)? {
             Response::Fetch(reply) => Some(reply),
             other => panic!("{:?} is no answer to Fetch", other.api()),
         }
@@ -40,8 +40,8 @@ impl World {
 
     /// A fetch that is answered at once.
     fn fetch_now(&mut self, broker: i32, request: m::FetchRequest) -> FetchReply {
-        let token = self.request(broker, 12, Request::Fetch(request.with_max_wait_ms(0)));
-        self.fetch_response(broker, token).expect("an answer at once")
+        let token = self.submit(broker, 12, Request::Fetch(request.with_max_wait_ms(0)));
+        self.fetch_response(token).expect("an answer at once")
     }
 
     pub(super) fn fetch_one(&mut self, broker: i32, offset: i64) -> FetchReplyPartition {
@@ -55,8 +55,8 @@ impl World {
             .with_current_leader_epoch(-1);
         let topic = ListOffsetsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
         let request = m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(-1)).with_topics(vec![topic]);
-        let token = self.request(broker, version, Request::ListOffsets(request));
-        let Some(Response::ListOffsets(response)) = self.response(broker, token) else { panic!("an answer at once") };
+        let token = self.submit(broker, version, Request::ListOffsets(request));
+        let Some(Response::ListOffsets(response)) = self.responses.remove(&token) else { panic!("an answer at once") };
         let result = &response.topics[0].partitions[0];
         (ErrorCode::from_code(result.error_code), result.offset)
     }
@@ -65,11 +65,11 @@ impl World {
         let partition = DeleteRecordsPartition::default().with_partition_index(0).with_offset(offset);
         let topic = DeleteRecordsTopic::default().with_name(topic_name()).with_partitions(vec![partition]);
         let request = m::DeleteRecordsRequest::default().with_timeout_ms(5_000).with_topics(vec![topic]);
-        self.request(broker, 2, Request::DeleteRecords(request))
+        self.submit(broker, 2, Request::DeleteRecords(request))
     }
 
-    fn delete_response(&mut self, broker: i32, token: u64) -> Option<(ErrorCode, i64)> {
-        let Some(Response::DeleteRecords(response)) = self.response(broker, token) else { return None };
+    fn delete_response(&mut self, token: u64) -> Option<(ErrorCode, i64)> {
+        let Some(Response::DeleteRecords(response)) = self.responses.remove(&token) else { return None };
         let result = &response.topics[0].partitions[0];
         Some((ErrorCode::from_code(result.error_code), result.low_watermark))
     }
@@ -120,20 +120,20 @@ fn an_invalid_fetch_is_rejected_and_a_partition_is_returned_once() {
 #[test]
 fn a_fetch_waits_for_its_bytes_or_its_time_and_a_new_record_ends_the_wait() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    let token = world.request(1, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
+    let token = world.submit(1, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
     world.advance(100);
-    assert_eq!(world.fetch_response(1, token), None);
+    assert_eq!(world.fetch_response(token), None);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let reply = world.fetch_response(1, token).expect("an answer without waiting any longer");
+    let reply = world.fetch_response(token).expect("an answer without waiting any longer");
     assert_eq!(reply.topics[0].partitions[0].records.len(), 1);
-    let token = world.request(1, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 1)]).with_min_bytes(100_000)));
+    let token = world.submit(1, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 1)]).with_min_bytes(100_000)));
     world.produce(1, -1, &["b"]);
     world.advance(499);
-    assert_eq!(world.fetch_response(1, token), None, "one record is not enough");
+    assert_eq!(world.fetch_response(token), None, "one record is not enough");
     world.advance(2);
-    assert_eq!(world.fetch_response(1, token).expect("its time is over").topics[0].partitions[0].records.len(), 1);
-    assert_eq!(world.nodes[&BrokerId(1)].replicas.parked_count(), 0);
+    assert_eq!(world.fetch_response(token).expect("its time is over").topics[0].partitions[0].records.len(), 1);
+    assert_eq!(world.process(1).replicas.parked_count(), 0);
 }
 
 #[test]
@@ -149,12 +149,12 @@ fn a_session_returns_only_changed_partitions() {
     assert_ne!(id, 0);
     let idle = world.fetch_now(1, fetch((id, 1), &[]));
     assert_eq!((idle.session_id, partition_indexes(&idle)), (id, vec![]));
-    let node = world.nodes.get_mut(&BrokerId(1)).expect("a broker");
+    let node = world.process_mut(1);
     assert!(node.replicas.clients.session_mut(id).expect("the session").set.dirty.is_empty(), "nothing to look at");
-    let token = world.request(1, 12, Request::Fetch(fetch((id, 2), &[])));
+    let token = world.submit(1, 12, Request::Fetch(fetch((id, 2), &[])));
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    let reply = world.fetch_response(1, token).expect("an answer");
+    let reply = world.fetch_response(token).expect("an answer");
     assert_eq!(partition_indexes(&reply), [0]);
     let again = world.fetch_now(1, fetch((id, 3), &[]));
     assert_eq!(partition_indexes(&again), [0], "a fetch without a new offset returns the records again");
@@ -176,11 +176,11 @@ fn a_session_can_be_changed_and_closed_and_refuses_what_does_not_fit() {
     assert_eq!(partition_indexes(&world.fetch_now(1, fetch((id, 2), &[]))), [0_i32; 0], "partition 0 was forgotten");
     assert_eq!(world.fetch_now(1, fetch((id, 7), &[])).error, ErrorCode::InvalidFetchSessionEpoch);
     assert_eq!(world.fetch_now(1, fetch((id ^ 1, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
-    let token = world.request(1, 13, Request::Fetch(fetch((id, 3), &[]).with_max_wait_ms(0)));
-    assert_eq!(world.fetch_response(1, token).expect("an answer").error, ErrorCode::FetchSessionTopicIdError);
+    let token = world.submit(1, 13, Request::Fetch(fetch((id, 3), &[]).with_max_wait_ms(0)));
+    assert_eq!(world.fetch_response(token).expect("an answer").error, ErrorCode::FetchSessionTopicIdError);
     world.fetch_now(1, fetch((id, -1), &[(0, 0)]));
     assert_eq!(world.fetch_now(1, fetch((id, 3), &[])).error, ErrorCode::FetchSessionIdNotFound);
-    let replica = &world.nodes[&BrokerId(1)].replicas.partitions.get(&P0).expect("a replica");
+    let replica = &world.process(1).replicas.partitions.get(&P0).expect("a replica");
     assert!(replica.readers.is_empty(), "nobody is left to be told");
 }
 
@@ -195,7 +195,7 @@ fn the_number_of_sessions_is_limited_and_only_an_old_one_is_evicted() {
     world.advance(121_000);
     assert_ne!(world.fetch_now(1, fetch((0, 0), &[(0, 0)])).session_id, 0);
     assert_eq!(world.fetch_now(1, fetch((first, 1), &[])).error, ErrorCode::FetchSessionIdNotFound);
-    assert_eq!(world.nodes[&BrokerId(1)].replicas.clients.session_count(), 2);
+    assert_eq!(world.process(1).replicas.clients.session_count(), 2);
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn partitions_rotate_when_a_response_is_full() {
     for number in 0..2 {
         let data = PartitionProduceData::default().with_index(number).with_records(Some(batch(&["value"]).to_bytes()));
         let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
-        world.request(1, 9, Request::Produce(m::ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])));
+        world.submit(1, 9, Request::Produce(m::ProduceRequest::default().with_acks(1).with_topic_data(vec![topic])));
     }
     world.run_until_idle();
     let small = |session, partitions: &[(i32, i64)]| fetch(session, partitions).with_max_bytes(1);
@@ -225,14 +225,14 @@ fn a_parked_fetch_fails_at_once_when_the_leader_changes() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.advance(200);
     let request = fetch(NO_SESSION, &[(0, 0)]);
-    let old_client = world.request(1, 10, Request::Fetch(request.clone()));
+    let old_client = world.submit(1, 10, Request::Fetch(request.clone()));
     let mut fenced = request;
     fenced.topics[0].partitions[0].current_leader_epoch = 0;
-    let new_client = world.request(1, 12, Request::Fetch(fenced));
+    let new_client = world.submit(1, 12, Request::Fetch(fenced));
     world.elect(2, &[1, 2, 3]);
-    let reply = world.fetch_response(1, old_client).expect("an answer");
+    let reply = world.fetch_response(old_client).expect("an answer");
     assert_eq!(reply.topics[0].partitions[0].error, ErrorCode::NotLeaderOrFollower);
-    let reply = world.fetch_response(1, new_client).expect("an answer");
+    let reply = world.fetch_response(new_client).expect("an answer");
     let result = &reply.topics[0].partitions[0];
     assert_eq!(result.error, ErrorCode::FencedLeaderEpoch);
     assert_eq!(result.current_leader.map(|hint| (hint.broker, hint.epoch)), Some((Some(BrokerId(2)), 1)));
@@ -259,10 +259,10 @@ fn a_session_outlives_a_partition_that_goes_and_comes_back() {
     });
     world.run_until_idle();
     world.fetch_now(1, fetch((id, 2), &[]));
-    let token = world.request(1, 12, Request::Fetch(fetch((id, 3), &[])));
+    let token = world.submit(1, 12, Request::Fetch(fetch((id, 3), &[])));
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(partition_indexes(&world.fetch_response(1, token).expect("an answer")), [0]);
+    assert_eq!(partition_indexes(&world.fetch_response(token).expect("an answer")), [0]);
 }
 
 #[test]
@@ -272,13 +272,13 @@ fn a_follower_serves_up_to_its_high_watermark_and_returns_an_error_above_it() {
     world.run_until_idle();
     assert_eq!((world.replica(2).log_end, world.replica(2).high_watermark), (1, 0));
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::OffsetNotAvailable);
-    let token = world.request(2, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
+    let token = world.submit(2, 12, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
     world.advance(world.config.replica_fetch_wait_max_ms + 1);
-    let reply = world.fetch_response(2, token).expect("its high watermark has moved");
+    let reply = world.fetch_response(token).expect("its high watermark has moved");
     assert_eq!(reply.topics[0].partitions[0].records.len(), 1);
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::None);
-    let token = world.request(2, 10, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
-    let reply = world.fetch_response(2, token).expect("an answer");
+    let token = world.submit(2, 10, Request::Fetch(fetch(NO_SESSION, &[(0, 0)])));
+    let reply = world.fetch_response(token).expect("an answer");
     assert_eq!(reply.topics[0].partitions[0].error, ErrorCode::NotLeaderOrFollower, "old clients go to the leader");
 }
 
@@ -315,12 +315,12 @@ fn a_follower_with_readers_gets_the_high_watermark_at_once() {
     world.run_until_idle();
     assert_eq!((world.replica(2).high_watermark, world.replica(3).high_watermark), (0, 1));
     for end in 2..5 {
-        let token = world.request(3, 12, Request::Fetch(fetch(NO_SESSION, &[(0, end - 1)])));
+        let token = world.submit(3, 12, Request::Fetch(fetch(NO_SESSION, &[(0, end - 1)])));
         world.produce(1, -1, &["b"]);
         world.run_until_idle();
         assert_eq!(world.replica(3).high_watermark, end);
         assert_eq!(
-            world.fetch_response(3, token).expect("a reader waited for it").topics[0].partitions[0].records.len(),
+            world.fetch_response(token).expect("a reader waited for it").topics[0].partitions[0].records.len(),
             1
         );
     }
@@ -331,16 +331,16 @@ fn offsets_do_not_go_backwards_while_a_new_leader_learns_its_high_watermark() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let produced = world.produce(1, -1, &["a", "b"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, produced)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(produced)), Some(ErrorCode::None));
     assert_eq!(world.list_offset(1, 7, -1), (ErrorCode::None, 2));
     world.cut(2, 3);
-    world.kill(1, false);
+    world.kill(1);
     world.elect(2, &[2, 3]);
     assert_eq!(world.replica(2).high_watermark, 0);
     assert_eq!(world.list_offset(2, 7, -1), (ErrorCode::OffsetNotAvailable, -1));
     assert_eq!(world.list_offset(2, 4, -1), (ErrorCode::LeaderNotAvailable, -1));
     assert_eq!(world.list_offset(2, 7, NOW_MS), (ErrorCode::OffsetNotAvailable, -1));
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(1_000);
     assert_eq!(world.list_offset(2, 7, -1), (ErrorCode::None, 2));
 }
@@ -375,19 +375,19 @@ fn deleting_records_waits_for_the_in_sync_replicas_to_follow() {
     world.cut(1, 3);
     let token = world.delete_records(1, 2);
     world.run_until_idle();
-    assert_eq!((world.delete_response(1, token), world.replica(1).log_start, world.replica(2).log_start), (None, 2, 2));
-    world.cut.clear();
+    assert_eq!((world.delete_response(token), world.replica(1).log_start, world.replica(2).log_start), (None, 2, 2));
+    world.cut_links.clear();
     world.advance(900);
-    assert_eq!(world.delete_response(1, token), Some((ErrorCode::None, 2)));
+    assert_eq!(world.delete_response(token), Some((ErrorCode::None, 2)));
     assert_eq!(world.replica(3).log_start, 2);
     let token = world.delete_records(1, -1);
     world.run_until_idle();
-    assert_eq!(world.delete_response(1, token), Some((ErrorCode::None, 3)), "without waiting for a fetch to time out");
+    assert_eq!(world.delete_response(token), Some((ErrorCode::None, 3)), "without waiting for a fetch to time out");
     let token = world.delete_records(1, 9);
-    assert_eq!(world.delete_response(1, token), Some((ErrorCode::OffsetOutOfRange, -1)));
+    assert_eq!(world.delete_response(token), Some((ErrorCode::OffsetOutOfRange, -1)));
     assert_eq!(world.fetch_one(1, 0).error, ErrorCode::OffsetOutOfRange);
     let token = world.delete_records(2, 1);
-    assert_eq!(world.delete_response(2, token), Some((ErrorCode::NotLeaderOrFollower, -1)));
+    assert_eq!(world.delete_response(token), Some((ErrorCode::NotLeaderOrFollower, -1)));
 }
 
 /// Three records with timestamps of 1970.
@@ -409,7 +409,7 @@ fn deleting_records_that_retention_has_removed_completes_at_once() {
     assert_eq!([1, 2, 3].map(|broker| world.replica(broker).log_start), [3; 3]);
     for offset in [2, 3, -1] {
         let token = world.delete_records(1, offset);
-        assert_eq!(world.delete_response(1, token), Some((ErrorCode::None, 3)), "{offset}");
+        assert_eq!(world.delete_response(token), Some((ErrorCode::None, 3)), "{offset}");
     }
 }
 
@@ -439,8 +439,10 @@ fn a_consumer_can_request_the_end_offset_of_an_epoch() {
         let partition = OffsetForLeaderPartition::default().with_current_leader_epoch(current).with_leader_epoch(epoch);
         let topic = OffsetForLeaderTopic::default().with_topic(topic_name()).with_partitions(vec![partition]);
         let request = m::OffsetForLeaderEpochRequest::default().with_topics(vec![topic]);
-        let token = world.request(2, 4, Request::OffsetForLeaderEpoch(request));
-        let Some(Response::OffsetForLeaderEpoch(response)) = world.response(2, token) else { panic!("an answer") };
+        let token = world.submit(2, 4, Request::OffsetForLeaderEpoch(request));
+        let Some(Response::OffsetForLeaderEpoch(response)) = world.responses.remove(&token) else {
+            panic!("an answer")
+        };
         let end = &response.topics[0].partitions[0];
         (ErrorCode::from_code(end.error_code), end.leader_epoch, end.end_offset)
     };
@@ -456,8 +458,8 @@ fn records_of_internal_topics_cannot_be_deleted() {
     let name = m::TopicName(StrBytes::from_static_str("__consumer_offsets"));
     let topic = DeleteRecordsTopic::default().with_name(name).with_partitions(vec![DeleteRecordsPartition::default()]);
     let request = m::DeleteRecordsRequest::default().with_timeout_ms(5_000).with_topics(vec![topic]);
-    let token = world.request(1, 2, Request::DeleteRecords(request));
-    assert_eq!(world.delete_response(1, token), Some((ErrorCode::InvalidTopicException, -1)));
+    let token = world.submit(1, 2, Request::DeleteRecords(request));
+    assert_eq!(world.delete_response(token), Some((ErrorCode::InvalidTopicException, -1)));
 }
 
 #[test]
@@ -470,24 +472,21 @@ fn producers_and_log_directories_are_described() {
         .with_name(topic_name())
         .with_partition_indexes(vec![0, 1]);
     let request = m::DescribeProducersRequest::default().with_topics(vec![topic]);
-    let token = world.request(1, 0, Request::DescribeProducers(request));
-    let Some(Response::DescribeProducers(response)) = world.response(1, token) else { panic!("an answer") };
+    let token = world.submit(1, 0, Request::DescribeProducers(request));
+    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("an answer") };
     let [known, unknown] = response.topics[0].partitions.as_slice() else { panic!("two partitions") };
     let producer = &known.active_producers[0];
     assert_eq!((producer.producer_id.0, producer.producer_epoch, producer.last_sequence), (7, 3, 1));
     assert_eq!(ErrorCode::from_code(unknown.error_code), ErrorCode::UnknownTopicOrPartition);
     assert!(known.error_message.is_none() && unknown.error_message.is_some());
-    let token = world.request(1, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
-    let Some(Response::DescribeLogDirs(response)) = world.response(1, token) else { panic!("an answer") };
+    let token = world.submit(1, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
+    let Some(Response::DescribeLogDirs(response)) = world.responses.remove(&token) else { panic!("an answer") };
     let described = &response.results[0].topics[0];
     let size = i64::try_from(batch.size()).expect("small");
     assert_eq!((described.name.as_str(), described.partitions[0].partition_size), (TOPIC_NAME, size));
-    assert_eq!(
-        (world.nodes[&BrokerId(1)].replicas.bytes_in(), world.nodes[&BrokerId(1)].replicas.bytes_out()),
-        (size.unsigned_abs(), 0)
-    );
+    assert_eq!((world.process(1).replicas.bytes_in(), world.process(1).replicas.bytes_out()), (size.unsigned_abs(), 0));
     world.fetch_one(1, 0);
-    assert_eq!(world.nodes[&BrokerId(1)].replicas.bytes_out(), size.unsigned_abs());
+    assert_eq!(world.process(1).replicas.bytes_out(), size.unsigned_abs());
 }
 
 #[test]
@@ -499,8 +498,8 @@ fn a_follower_describes_its_producers_too() {
     let topic =
         m::describe_producers_request::TopicRequest::default().with_name(topic_name()).with_partition_indexes(vec![0]);
     let request = m::DescribeProducersRequest::default().with_topics(vec![topic]);
-    let token = world.request(2, 0, Request::DescribeProducers(request));
-    let Some(Response::DescribeProducers(response)) = world.response(2, token) else { panic!("an answer") };
+    let token = world.submit(2, 0, Request::DescribeProducers(request));
+    let Some(Response::DescribeProducers(response)) = world.responses.remove(&token) else { panic!("an answer") };
     let described = &response.topics[0].partitions[0];
     assert_eq!((ErrorCode::from_code(described.error_code), described.active_producers.len()), (ErrorCode::None, 1));
 }
@@ -515,8 +514,8 @@ fn a_replica_is_already_in_the_only_directory_of_its_broker() {
         let topic = AlterReplicaLogDirTopic::default().with_name(name).with_partitions(vec![0]);
         let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_static_str(path)).with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
-        let token = world.request(broker, 2, Request::AlterReplicaLogDirs(request));
-        let Some(Response::AlterReplicaLogDirs(response)) = world.response(broker, token) else { panic!("an answer") };
+        let token = world.submit(broker, 2, Request::AlterReplicaLogDirs(request));
+        let Some(Response::AlterReplicaLogDirs(response)) = world.responses.remove(&token) else { panic!("an answer") };
         response.results[0].partitions[0].error_code
     };
     assert_eq!(move_to(1, "/kafkarium/broker-1", TOPIC_NAME), 0);

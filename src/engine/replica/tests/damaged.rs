@@ -14,17 +14,17 @@ fn with_damage(brokers: &[i32], broker: i32) -> World {
         world.run_until_idle();
     }
     let log = world.replica(broker).log;
-    world.nodes.get_mut(&BrokerId(broker)).expect("a broker").harness.store.damaged = Some((log, 1..2));
+    world.store_mut(broker).damaged = Some((log, 1..2));
     world
 }
 
 fn stored_loss(world: &World, broker: i32) -> Option<LogLoss> {
-    StoreLosses::read(&world.nodes[&BrokerId(broker)].harness.store).partitions.remove(&P0)
+    StoreLosses::read(world.store(broker)).partitions.remove(&P0)
 }
 
 /// The controller knows of the damage: another replica leads, or the same one if there is no other.
 fn decide_on_damage(world: &mut World, broker: i32, leader: i32, isr: &[i32]) {
-    let unreported = world.nodes[&BrokerId(broker)].replicas.damages.unreported();
+    let unreported = world.process(broker).replicas.damages.unreported();
     let end_offset = *unreported.get(&P0).expect("the controller is to hear of it");
     world.change_partition(P0, |state| {
         state.damaged = vec![DamagedReplica { broker: BrokerId(broker), end_offset }];
@@ -53,7 +53,7 @@ fn a_damaged_replica_leaves_the_isr_until_it_has_fetched_the_batch_again() {
     world.run_until_idle();
     assert_eq!((world.isr(), stored_loss(&world, 1), world.log(1) == world.log(2)), ([1, 2, 3].into(), None, true));
     assert!(world.events(1).any(|event| *event == EventKind::LogRepaired { partition: P0 }));
-    assert!(world.nodes[&BrokerId(1)].replicas.damages.unreported().is_empty());
+    assert!(world.process(1).replicas.damages.unreported().is_empty());
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn the_only_replica_continues_to_lead_without_the_damaged_range() {
     for (range, readable) in [(1..2, vec![0, 2]), (2..3, vec![0, 1])] {
         let mut world = with_damage(&[1], 1);
         let log = world.replica(1).log;
-        world.nodes.get_mut(&BrokerId(1)).expect("a broker").harness.store.damaged = Some((log, range.clone()));
+        world.store_mut(1).damaged = Some((log, range.clone()));
         assert_eq!(world.fetch_one(1, range.start).error, ErrorCode::KafkaStorageError);
         decide_on_damage(&mut world, 1, 1, &[1]);
         let lost =
@@ -91,12 +91,12 @@ fn the_only_replica_continues_to_lead_without_the_damaged_range() {
 #[test]
 fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
     let mut world = with_damage(&[1, 2, 3], 2);
-    world.kill(2, false);
-    let store = &mut world.nodes.get_mut(&BrokerId(2)).expect("a broker").harness.store;
+    world.kill(2);
+    let store = world.store_mut(2);
     store.are_headers_damaged = true;
     world.start(2);
     assert_eq!(stored_loss(&world, 2).map(|loss| loss.from), Some(1));
-    assert_eq!(world.nodes[&BrokerId(2)].replicas.damages.all().partitions, BTreeMap::from([(P0, 1)]));
+    assert_eq!(world.process(2).replicas.damages.all().partitions, BTreeMap::from([(P0, 1)]));
     assert!(!has_failed(&world, 2));
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::KafkaStorageError, "a reader would skip what is missing");
 }
@@ -104,17 +104,17 @@ fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
 #[test]
 fn a_lost_store_marks_each_replica_except_those_of_deleted_topics() {
     let mut world = with_damage(&[1, 2, 3], 2);
-    world.kill(2, false);
+    world.kill(2);
     let deleted = PartitionId::new(TopicId(uuid::Uuid::from_u128(99)), 0);
     let loss = LogLoss { from: 4, until: None, is_certain: false, reason: "a bad byte".to_owned() };
     let losses =
         StoreLosses { everything: Some("no table".to_owned()), partitions: [(deleted, loss)].into(), values: None };
     let mut store = MemoryStore::new();
     losses.to_ops().into_iter().for_each(|op| store.write(op));
-    world.nodes.get_mut(&BrokerId(2)).expect("a broker").harness.store = store;
+    *world.store_mut(2) = store;
     world.change_partition(P0, |state| state.damaged = vec![DamagedReplica { broker: BrokerId(2), end_offset: -1 }]);
     world.start(2);
-    let store = &world.nodes[&BrokerId(2)].harness.store;
+    let store = world.store(2);
     let losses = StoreLosses::read(store);
     assert_eq!((losses.everything, losses.partitions.keys().copied().collect::<Vec<_>>()), (None, vec![P0]));
     assert_eq!(store.meta_keys("lost/").len(), 1);

@@ -23,8 +23,8 @@ impl World {
         let topic = AlterReplicaLogDirTopic::default().with_name(topic_name()).with_partitions(vec![0]);
         let dir = AlterReplicaLogDir::default().with_path(StrBytes::from_string(path)).with_topics(vec![topic]);
         let request = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![dir]);
-        let token = self.request(broker, 2, Request::AlterReplicaLogDirs(request));
-        let Some(Response::AlterReplicaLogDirs(response)) = self.response(broker, token) else { panic!("an answer") };
+        let token = self.submit(broker, 2, Request::AlterReplicaLogDirs(request));
+        let Some(Response::AlterReplicaLogDirs(response)) = self.responses.remove(&token) else { panic!("an answer") };
         ErrorCode::from_code(response.results[0].partitions[0].error_code)
     }
 
@@ -36,8 +36,8 @@ impl World {
     /// What DescribeLogDirs returns of the partition: directory, size, lag, and whether it is a future log.
     fn describe_log_dirs(&mut self, broker: i32) -> Vec<(usize, i64, i64, bool)> {
         let token =
-            self.request(broker, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
-        let Some(Response::DescribeLogDirs(response)) = self.response(broker, token) else { panic!("an answer") };
+            self.submit(broker, 4, Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(None)));
+        let Some(Response::DescribeLogDirs(response)) = self.responses.remove(&token) else { panic!("an answer") };
         let dirs = response.results.iter().enumerate();
         let logs = dirs.flat_map(|(index, dir)| {
             dir.topics.iter().flat_map(move |topic| topic.partitions.iter().map(move |log| (index + 1, log)))
@@ -47,7 +47,7 @@ impl World {
 
     /// A power loss after which each directory has kept more or less of what was not safe.
     pub(super) fn lose_power_by_dir(&mut self, broker: i32, rng: &mut Prng) {
-        let node = self.nodes.get_mut(&BrokerId(broker)).expect("a broker");
+        let node = self.node(broker);
         let ops = node.harness.store.ops().to_vec();
         let ends = [(); LogDir::MAX as usize].map(|()| {
             let (least, most) = (node.persisted_ops as u64, ops.len() as u64);
@@ -58,7 +58,6 @@ impl World {
         let surviving: Vec<StorageOp> = ops.into_iter().enumerate().filter(survives).map(|(_, op)| op).collect();
         node.harness.store = MemoryStore::replayed(&surviving);
         node.persisted_ops = surviving.len();
-        node.unpersisted_writes.clear();
     }
 }
 
@@ -69,7 +68,7 @@ fn a_new_log_goes_to_the_directory_with_the_fewest() {
         world.create_partition(PartitionId::new(TOPIC, partition), &[1]);
     }
     world.run_until_idle();
-    let logs = world.nodes[&BrokerId(1)].harness.store.logs();
+    let logs = world.store(1).logs();
     let in_dir = |dir| logs.iter().filter(|info| info.log.dir() == LogDir(dir)).count();
     assert_eq!([in_dir(1), in_dir(2), in_dir(3)], [3, 2, 2]);
     let again =
@@ -96,9 +95,9 @@ fn a_replica_moves_while_it_is_written_and_its_old_log_goes() {
     assert_eq!((world.dir(1), world.log(1).len(), &world.log(1)[..10]), (2, 11, &before[..]));
     assert_eq!(world.log(1), world.log(2), "the follower has the same");
     assert_eq!(world.describe_log_dirs(1).len(), 1);
-    assert!(world.nodes[&BrokerId(1)].harness.store.logs().iter().all(|info| info.log != old));
+    assert!(world.store(1).logs().iter().all(|info| info.log != old));
     assert!(world.events(1).any(|event| *event == EventKind::LogDirChanged { partition: P0, from: 1, to: 2 }));
-    world.kill(1, true);
+    world.power_loss(1);
     world.start(1);
     assert_eq!((world.dir(1), world.log(1).len(), world.replica(1).high_watermark), (2, 11, 11));
 }
@@ -115,7 +114,7 @@ fn a_rate_limit_for_moves_applies_and_can_be_raised() {
     let limit = |world: &mut World, batches: usize| {
         let bytes = batches * world.log(1)[0].size();
         let (of, name) = (ConfigResource::Broker(BrokerId(1)), "replica.alter.log.dirs.io.max.bytes.per.second");
-        world.image.configs.entry(of.clone()).or_default().insert(name.to_owned(), bytes.to_string());
+        world.fixture.image.configs.entry(of.clone()).or_default().insert(name.to_owned(), bytes.to_string());
         world.publish(MetadataDelta { configs: [of].into(), ..MetadataDelta::default() });
     };
     limit(&mut world, 1);
@@ -139,10 +138,10 @@ fn a_restart_keeps_what_was_copied_and_is_still_the_same() {
     world.move_to(1, 2);
     world.advance(18);
     assert_eq!(world.describe_log_dirs(1)[1].2, 4, "six of ten are copied");
-    world.kill(1, false);
+    world.kill(1);
     world.start(1);
     let appended = |world: &World| {
-        let ops = world.nodes[&BrokerId(1)].harness.store.ops();
+        let ops = world.store(1).ops();
         ops.iter().filter(|op| matches!(op, StorageOp::Append { log, .. } if log.dir() == LogDir(2))).count()
     };
     assert_eq!(appended(&world), 6);
@@ -167,7 +166,7 @@ fn another_directory_replaces_the_move_and_the_present_one_ends_it() {
     assert_eq!(world.describe_log_dirs(1)[1].0, 3);
     assert_eq!((world.move_to(1, 1), world.describe_log_dirs(1).len()), (ErrorCode::None, 1));
     world.advance(1_000);
-    assert_eq!((world.dir(1), world.nodes[&BrokerId(1)].harness.store.logs().len()), (1, 1));
+    assert_eq!((world.dir(1), world.store(1).logs().len()), (1, 1));
     assert_eq!(world.move_to(1, 4), ErrorCode::LogDirNotFound);
     assert_eq!(world.move_to(3, 3), ErrorCode::ReplicaNotAvailable);
     world.change_partition(P0, |state| state.replicas = ids(&[1, 2, 3]));
@@ -191,11 +190,11 @@ fn a_truncation_also_truncates_the_future_log() {
     world.move_to(1, 2);
     world.advance(10);
     assert_eq!(world.describe_log_dirs(1)[1].2, 1, "three of four are copied");
-    world.without_metadata.insert(BrokerId(1));
+    world.fixture.without_metadata.insert(BrokerId(1));
     world.elect(2, &[2]);
     world.produce(2, 1, &["other"]);
     world.run_until_idle();
-    world.cut.clear();
+    world.cut_links.clear();
     world.catch_up_metadata(1);
     world.advance(3_000);
     assert_eq!((world.dir(1), world.log(1) == world.log(2), world.log(1).len()), (2, true, 2));
@@ -208,11 +207,11 @@ fn deleting_a_topic_deletes_its_future_logs() {
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.move_to(1, 2);
-    let topic = world.image.topics.remove(&TOPIC).expect("the topic");
-    world.image.topic_ids.clear();
+    let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
+    world.fixture.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
     world.advance(1_000);
-    let store = &world.nodes[&BrokerId(1)].harness.store;
+    let store = world.store(1);
     assert_eq!((store.logs().len(), store.meta_keys("log-dir/1").len()), (0, 0));
     assert!(
         store.meta_keys("log-dir/").iter().all(|key| key.contains("last-log")),
@@ -244,12 +243,12 @@ fn a_power_loss_during_a_move_loses_no_persisted_record() {
             }
         }
         world.lose_power_by_dir(1, &mut rng);
-        world.kill(1, false);
+        world.kill(1);
         world.start(1);
         assert_eq!(world.log(1).len(), 5, "seed {seed}");
         dirs[usize::from(world.dir(1)) - 1] += 1;
         world.advance(1_000);
-        assert_eq!((world.log(1).len(), world.nodes[&BrokerId(1)].harness.store.logs().len()), (5, 1), "seed {seed}");
+        assert_eq!((world.log(1).len(), world.store(1).logs().len()), (5, 1), "seed {seed}");
     }
     assert!(dirs.iter().all(|count| *count > 20), "before and after the move: {dirs:?}");
 }

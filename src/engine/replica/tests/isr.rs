@@ -11,14 +11,14 @@ use kafkarium_protocol::ids::BrokerId;
 fn a_replica_outside_the_isr_that_keeps_up_is_waited_for_until_its_lag_time_is_over() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.set_config("min.insync.replicas", "1");
-    world.isr_error = Some(ErrorCode::IneligibleReplica);
+    world.fixture.isr_error = Some(ErrorCode::IneligibleReplica);
     world.change_partition(P0, |state| state.isr = ids(&[1]));
     world.slow_disks.extend(ids(&[2, 3]));
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(world.produce_response(1, token), None);
+    assert_eq!(world.produce_response(token), None);
     world.advance(world.config.replica_lag_time_max_ms + 200);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -29,9 +29,9 @@ fn an_isr_that_shrinks_below_the_minimum_lets_a_write_wait_until_it_times_out() 
     world.run_until_idle();
     world.change_partition(P0, |state| state.isr = ids(&[1]));
     world.advance(9_000);
-    assert_eq!((world.produce_response(1, token), world.replica(1).high_watermark), (None, 0));
+    assert_eq!((world.produce_response(token), world.replica(1).high_watermark), (None, 0));
     world.advance(2_000);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::RequestTimedOut));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::RequestTimedOut));
 }
 
 #[test]
@@ -40,11 +40,11 @@ fn a_follower_that_lags_leaves_the_isr_after_the_lag_time_and_comes_back_when_it
     world.cut(1, 3);
     let token = world.produce(1, -1, &["a"]);
     world.advance(world.config.replica_lag_time_max_ms - 200);
-    assert_eq!((world.isr().len(), world.produce_response(1, token)), (3, None));
+    assert_eq!((world.isr().len(), world.produce_response(token)), (3, None));
     world.advance(400);
     assert_eq!(world.isr(), [1, 2].into());
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
-    world.cut.clear();
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
+    world.cut_links.clear();
     world.advance(2 * world.config.replica_lag_time_max_ms);
     assert_eq!(world.isr(), [1, 2, 3].into());
     assert_eq!(world.log(3), world.log(1));
@@ -77,7 +77,7 @@ fn a_follower_with_a_slow_disk_leaves_the_isr() {
 fn a_proposed_replica_counts_before_the_controllers_response() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
-    world.cut.insert((BrokerId(1), CONTROLLER));
+    world.cut_links.insert((BrokerId(1), CONTROLLER));
     world.advance(200);
     assert_eq!((world.replica(1).isr, world.replica(1).maximal_isr), (ids(&[1, 2]), ids(&[1, 2, 3])));
     world.slow_disks.insert(BrokerId(3));
@@ -87,7 +87,7 @@ fn a_proposed_replica_counts_before_the_controllers_response() {
     world.slow_disks.clear();
     world.run_until_idle();
     assert_eq!(world.replica(1).high_watermark, 1);
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(3 * world.config.peer_request_timeout_ms);
     assert_eq!((world.isr().len(), world.replica(1).isr.len()), (3, 3));
 }
@@ -96,11 +96,11 @@ fn a_proposed_replica_counts_before_the_controllers_response() {
 fn a_decision_whose_response_is_lost_is_applied_from_the_metadata() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
-    world.without_metadata.insert(BrokerId(1));
-    world.cut.insert((CONTROLLER, BrokerId(1)));
+    world.fixture.without_metadata.insert(BrokerId(1));
+    world.cut_links.insert((CONTROLLER, BrokerId(1)));
     world.advance(300);
     assert_eq!((world.isr().len(), world.replica(1).isr), (3, ids(&[1, 2])));
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(3 * world.config.peer_request_timeout_ms);
     assert_eq!(world.replica(1).isr, ids(&[1, 2]), "asking again is refused: the partition epoch is an old one");
     assert_eq!(world.replica(1).maximal_isr.len(), 3);
@@ -112,11 +112,11 @@ fn a_decision_whose_response_is_lost_is_applied_from_the_metadata() {
 #[test]
 fn a_proposal_with_an_ineligible_replica_is_dropped_and_retried_later() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    world.isr_error = Some(ErrorCode::IneligibleReplica);
+    world.fixture.isr_error = Some(ErrorCode::IneligibleReplica);
     world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
     world.run_until_idle();
     assert_eq!(world.replica(1).maximal_isr, ids(&[1, 2]));
-    world.isr_error = None;
+    world.fixture.isr_error = None;
     world.advance(2 * world.config.replica_fetch_backoff_ms);
     assert_eq!(world.isr().len(), 3);
 }
@@ -137,11 +137,11 @@ fn a_fenced_replica_does_not_join_until_it_is_unfenced() {
 fn a_replica_with_a_stale_broker_epoch_is_rejected_and_does_not_join() {
     let mut world = World::with_topic(2, &[1, 2]);
     world.change_partition(P0, |state| state.isr = ids(&[1]));
-    world.without_metadata.insert(BrokerId(2));
-    world.cut.insert((BrokerId(2), BrokerId(1)));
-    world.image.brokers.get_mut(&BrokerId(2)).expect("registered").broker_epoch += 1_000;
+    world.fixture.without_metadata.insert(BrokerId(2));
+    world.cut_links.insert((BrokerId(2), BrokerId(1)));
+    world.fixture.image.brokers.get_mut(&BrokerId(2)).expect("registered").broker_epoch += 1_000;
     world.publish(MetadataDelta { brokers: [BrokerId(2)].into(), ..MetadataDelta::default() });
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(1_000);
     assert_eq!(world.isr(), [1].into());
     assert_eq!(world.replica(1).maximal_isr, ids(&[1]));
@@ -155,15 +155,15 @@ fn a_proposal_is_invalid_after_the_follower_has_restarted() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    world.isr_error = Some(ErrorCode::NotController);
+    world.fixture.isr_error = Some(ErrorCode::NotController);
     world.change_partition(P0, |state| state.isr = ids(&[1, 2]));
     world.run_until_idle();
     assert_eq!(world.replica(1).maximal_isr, ids(&[1, 2, 3]), "3 has all records");
-    world.kill(3, true);
-    world.nodes.get_mut(&BrokerId(3)).expect("a broker").harness.store = MemoryStore::default();
+    world.power_loss(3);
+    *world.store_mut(3) = MemoryStore::default();
     world.start(3);
     world.slow_disks.insert(BrokerId(3));
-    world.isr_error = None;
+    world.fixture.isr_error = None;
     world.advance(3 * world.config.replica_fetch_backoff_ms);
     assert_eq!(world.isr(), [1, 2].into(), "its disk is new and has none of them yet");
     world.slow_disks.clear();

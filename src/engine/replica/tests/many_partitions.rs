@@ -12,8 +12,8 @@ fn idle_world(partitions: i32) -> World {
     let all =
         (0..partitions).map(|partition| (partition, PartitionState::new(replicas(partition), replicas(partition))));
     let topic = TopicImage { name: TOPIC_NAME.to_owned(), id: TOPIC, partitions: all.collect() };
-    world.image.topics.insert(TOPIC, Arc::new(topic));
-    world.image.topic_ids.insert(TOPIC_NAME.to_owned(), TOPIC);
+    world.fixture.image.topics.insert(TOPIC, Arc::new(topic));
+    world.fixture.image.topic_ids.insert(TOPIC_NAME.to_owned(), TOPIC);
     let partitions = (0..partitions).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
     world.publish(MetadataDelta { partitions, ..MetadataDelta::default() });
     world.advance(120_000);
@@ -22,7 +22,7 @@ fn idle_world(partitions: i32) -> World {
 
 /// How many replicas the brokers have accessed since the last call.
 fn access_count(world: &World) -> usize {
-    world.nodes.values().map(|node| node.replicas.take_access_count()).sum()
+    world.nodes.keys().map(|id| world.process(*id).replicas.take_access_count()).sum()
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn idle_partitions_add_no_cost_to_a_write_or_to_timers() {
         access_count(&world);
         let token = world.produce(1, -1, &["a"]);
         world.run_until_idle();
-        assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+        assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
         let of_a_record = access_count(&world);
         world.advance(60_000);
         (of_a_record, access_count(&world))
@@ -46,26 +46,23 @@ fn idle_partitions_add_no_cost_to_a_write_or_to_timers() {
 fn a_step_applies_only_a_portion_of_the_metadata_changes() {
     let mut world = World::new(3);
     world.config.partitions_per_step = 10;
-    let mut world = World { image: idle_world(100).image, ..world };
+    world.fixture.image = idle_world(100).fixture.image;
     let partitions = (0..100).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
-    let before = world.nodes[&BrokerId(1)].replicas.applied_end(&world.image);
+    let before = world.process(1).replicas.applied_end(&world.fixture.image);
     world.publish(MetadataDelta { partitions, ..MetadataDelta::default() });
-    let node = &world.nodes[&BrokerId(1)];
+    let node = world.process(1);
     assert_eq!(node.replicas.iter().count(), 3);
     assert_eq!(node.replicas.applied_end(&node.image), before, "it has not applied all of it");
     world.advance(5_000);
-    let node = &world.nodes[&BrokerId(1)];
+    let node = world.process(1);
     assert_eq!(node.replicas.iter().count(), 100);
     assert_eq!(node.replicas.applied_end(&node.image), node.image.end_offset);
-    let follows = |id: &BrokerId| world.nodes[id].replicas.iter().filter(|(_, replica)| !replica.is_leader()).count();
+    let follows =
+        |id: &BrokerId| world.process(*id).replicas.iter().filter(|(_, replica)| !replica.is_leader()).count();
     assert_eq!(world.nodes.keys().map(follows).sum::<usize>(), 200);
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(
-        error_code(world.produce_response(1, token)),
-        Some(ErrorCode::None),
-        "positions were told in portions too"
-    );
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "positions were told in portions too");
 }
 
 #[test]
@@ -76,11 +73,11 @@ fn after_a_clean_shutdown_recovery_scans_no_records() {
         world.run_until_idle();
     }
     let headers_read = |mut world: World| {
-        world.kill(1, false);
-        world.nodes[&BrokerId(1)].harness.store.headers_read.take();
+        world.kill(1);
+        world.store(1).headers_read.take();
         world.start(1);
         assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (50, 50));
-        world.nodes[&BrokerId(1)].harness.store.headers_read.get()
+        world.store(1).headers_read.get()
     };
     world.advance(2_000);
     assert!(headers_read(world.clone()) >= 50, "killed before it was written down");
@@ -95,7 +92,7 @@ fn followers_that_catch_up_while_a_proposal_waits_join_with_it() {
     let mut world = idle_world(60);
     world.config.partitions_per_step = 10;
     for broker in [2, 3] {
-        world.kill(broker, false);
+        world.kill(broker);
         world.set_fenced(broker, true);
     }
     let led: Vec<PartitionId> = (0..60).step_by(3).map(|partition| PartitionId { topic: TOPIC, partition }).collect();
@@ -104,12 +101,12 @@ fn followers_that_catch_up_while_a_proposal_waits_join_with_it() {
     }
     let changes = |world: &World| led.iter().map(|id| world.state(*id).partition_epoch).sum::<i32>();
     let before = changes(&world);
-    world.cut.insert((BrokerId(1), CONTROLLER));
+    world.cut_links.insert((BrokerId(1), CONTROLLER));
     for broker in [2, 3] {
         world.start(broker);
     }
     world.advance(100);
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(5_000);
     assert!(led.iter().all(|id| world.state(*id).isr.len() == 3));
     let changes = changes(&world) - before;

@@ -50,7 +50,7 @@ impl RandomRun {
         let Some(rng) = self.moves.as_mut() else { return };
         let (is_now, broker, dir) = (rng.chance(1, 5), rng.range(1, 3), rng.range(1, 3));
         let (broker, dir) = (i32::try_from(broker).expect("small"), u8::try_from(dir).expect("small"));
-        if is_now && self.is_up(broker) {
+        if is_now && self.world.is_up(broker) {
             self.world.move_to(broker, dir);
         }
     }
@@ -59,15 +59,11 @@ impl RandomRun {
         if let Some(rng) = self.moves.as_mut().filter(|_| power_lost) {
             self.world.lose_power_by_dir(broker, rng);
         }
-        self.world.kill(broker, power_lost);
+        if power_lost { self.world.power_loss(broker) } else { self.world.kill(broker) }
     }
 
     fn any_broker(&mut self) -> i32 {
         1 + i32::try_from(self.prng.below(3)).expect("a small number")
-    }
-
-    fn is_up(&self, broker: i32) -> bool {
-        self.world.nodes[&BrokerId(broker)].is_up
     }
 
     fn step(&mut self) {
@@ -87,12 +83,12 @@ impl RandomRun {
                     1 => (CONTROLLER, BrokerId(b)),
                     _ => (BrokerId(a), BrokerId(b)),
                 };
-                self.world.cut.insert(link);
+                self.world.cut_links.insert(link);
             }
-            14 => self.world.cut.clear(),
+            14 => self.world.cut_links.clear(),
             15 => {
                 let broker = self.any_broker();
-                self.world.without_metadata.insert(BrokerId(broker));
+                self.world.fixture.without_metadata.insert(BrokerId(broker));
             }
             16 => {
                 let broker = self.any_broker();
@@ -114,7 +110,7 @@ impl RandomRun {
 
     fn write(&mut self) {
         let broker = self.any_broker();
-        if !self.is_up(broker) {
+        if !self.world.is_up(broker) {
             return;
         }
         self.written += 1;
@@ -129,16 +125,14 @@ impl RandomRun {
     /// Delivers only a few messages, so that the next event interrupts others.
     fn deliver_some(&mut self) {
         for _ in 0..self.prng.below(4) {
-            if let Some((from, to, message)) = self.world.messages.pop_front() {
-                self.world.deliver(from, to, message);
-            }
+            self.world.deliver_next();
         }
     }
 
     fn kill(&mut self) {
         let broker = self.any_broker();
-        let up = (1..=BROKERS).filter(|broker| self.is_up(*broker)).count();
-        if !self.is_up(broker) || up == 1 {
+        let up = (1..=BROKERS).filter(|broker| self.world.is_up(*broker)).count();
+        if !self.world.is_up(broker) || up == 1 {
             return;
         }
         let power_lost = self.prng.chance(1, 2);
@@ -151,8 +145,8 @@ impl RandomRun {
     /// A broker dies and restarts before it is missed: the controller learns of both from its registration.
     fn bounce(&mut self) {
         let broker = self.any_broker();
-        let others = (1..=BROKERS).filter(|other| *other != broker && self.is_up(*other)).count();
-        if !self.is_up(broker) || others == 0 {
+        let others = (1..=BROKERS).filter(|other| *other != broker && self.world.is_up(*other)).count();
+        if !self.world.is_up(broker) || others == 0 {
             return;
         }
         let power_lost = self.prng.chance(1, 2);
@@ -163,7 +157,7 @@ impl RandomRun {
     }
 
     fn start_broker(&mut self, broker: i32) {
-        self.world.without_metadata.remove(&BrokerId(broker));
+        self.world.fixture.without_metadata.remove(&BrokerId(broker));
         self.world.start(broker);
         let id = BrokerId(broker);
         if self.world.state(P0).leader.is_none() && self.world.state(P0).isr.contains(&id) {
@@ -175,8 +169,7 @@ impl RandomRun {
     fn fence(&mut self, broker: i32) {
         self.world.set_fenced(broker, true);
         let dead = BrokerId(broker);
-        let is_up: BTreeSet<BrokerId> =
-            self.world.nodes.iter().filter(|(_, node)| node.is_up).map(|(id, _)| *id).collect();
+        let is_up: BTreeSet<BrokerId> = self.world.ids().into_iter().filter(|id| self.world.is_up(*id)).collect();
         self.world.change_partition(P0, |state| {
             if state.isr.len() > 1 {
                 state.isr.retain(|id| *id != dead);
@@ -189,14 +182,14 @@ impl RandomRun {
 
     fn restart(&mut self) {
         let broker = self.any_broker();
-        if !self.is_up(broker) {
+        if !self.world.is_up(broker) {
             self.start_broker(broker);
         }
     }
 
     fn move_leadership(&mut self) {
         let candidates: Vec<BrokerId> =
-            self.world.state(P0).isr.iter().copied().filter(|id| self.world.nodes[id].is_up).collect();
+            self.world.state(P0).isr.iter().copied().filter(|id| self.world.is_up(*id)).collect();
         if let Some(leader) = self.prng.pick(&candidates).copied() {
             self.world.change_partition(P0, |state| state.leader = Some(leader));
         }
@@ -204,7 +197,7 @@ impl RandomRun {
 
     fn collect_responses(&mut self) {
         for (broker, token, value) in std::mem::take(&mut self.waiting) {
-            match self.world.produce_response(broker, token) {
+            match self.world.produce_response(token) {
                 None => self.waiting.push((broker, token, value)),
                 Some(response) if response.error_code == 0 => {
                     let old = self.acknowledged.insert(response.base_offset, value.clone());
@@ -227,11 +220,11 @@ impl RandomRun {
     }
 
     fn check(&mut self) {
-        let up: Vec<i32> = (1..=BROKERS).filter(|broker| self.is_up(*broker)).collect();
+        let up: Vec<i32> = (1..=BROKERS).filter(|broker| self.world.is_up(*broker)).collect();
         for broker in &up {
             let replica = self.world.replica(*broker);
             assert!(replica.high_watermark <= replica.log_end, "broker {broker}: {replica:?}");
-            let incarnation = (*broker, self.world.nodes[&BrokerId(*broker)].broker_epoch);
+            let incarnation = (*broker, self.world.process(*broker).broker_epoch);
             let previous = self.high_watermarks.insert(incarnation, replica.high_watermark).unwrap_or(0);
             assert!(
                 previous <= replica.high_watermark,
@@ -246,7 +239,7 @@ impl RandomRun {
         }
         // Each replica that the controller may elect has every acknowledged record.
         for id in self.world.state(P0).isr.clone() {
-            if !self.is_up(id.0) {
+            if !self.world.is_up(id.0) {
                 continue;
             }
             let values = self.values(id.0);
@@ -258,10 +251,10 @@ impl RandomRun {
     }
 
     fn heal(&mut self) {
-        self.world.cut.clear();
+        self.world.cut_links.clear();
         self.world.slow_disks.clear();
         for broker in 1..=BROKERS {
-            if !self.is_up(broker) {
+            if !self.world.is_up(broker) {
                 self.start_broker(broker);
             }
             self.world.catch_up_metadata(broker);
@@ -287,15 +280,11 @@ fn run_steps(mut run: RandomRun, seed: u64, steps: u32) -> RandomRun {
     for broker in 1..=BROKERS {
         assert_eq!(run.world.log(broker), run.world.log(leader), "seed {seed}: broker {broker} has another log");
         assert_eq!(run.world.replica(broker).high_watermark, end, "seed {seed}: broker {broker} lags");
-        assert_eq!(
-            run.world.nodes[&BrokerId(broker)].replicas.parked_count(),
-            0,
-            "seed {seed}: a request was forgotten"
-        );
+        assert_eq!(run.world.process(broker).replicas.parked_count(), 0, "seed {seed}: a request was forgotten");
     }
     let token = run.world.produce(leader, -1, &["the end"]);
     run.world.run_until_idle();
-    assert_eq!(error_code(run.world.produce_response(leader, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(run.world.produce_response(token)), Some(ErrorCode::None));
     run
 }
 

@@ -11,11 +11,11 @@ fn a_produce_with_acks_all_waits_until_every_in_sync_replica_has_persisted_it() 
     world.slow_disks.insert(BrokerId(3));
     let token = world.produce(1, -1, &["a", "b"]);
     world.run_until_idle();
-    assert_eq!(world.produce_response(1, token), None, "broker 3 has the records, but not safely");
+    assert_eq!(world.produce_response(token), None, "broker 3 has the records, but not safely");
     assert_eq!((world.replica(3).log_end, world.replica(3).persisted_end, world.replica(1).high_watermark), (2, 0, 0));
     world.slow_disks.clear();
     world.run_until_idle();
-    let result = world.produce_response(1, token).expect("an answer");
+    let result = world.produce_response(token).expect("an answer");
     assert_eq!((result.error_code, result.base_offset), (0, 0));
     assert_eq!(world.replica(1).high_watermark, 2);
     assert_eq!(world.log(1), world.log(3));
@@ -28,10 +28,10 @@ fn the_leaders_own_disk_counts_for_the_high_watermark_too() {
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
     assert_eq!((world.replica(2).persisted_end, world.replica(3).persisted_end), (1, 1));
-    assert_eq!((world.produce_response(1, token), world.replica(1).high_watermark), (None, 0));
+    assert_eq!((world.produce_response(token), world.replica(1).high_watermark), (None, 0));
     world.slow_disks.clear();
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -41,10 +41,10 @@ fn acks_1_waits_for_the_own_disk_only_and_acks_0_for_nothing() {
     world.cut(1, 3);
     let one = world.produce(1, 1, &["a"]);
     let none = world.produce(1, 0, &["b"]);
-    assert_eq!(world.produce_response(1, one), None);
-    assert!(world.nodes[&BrokerId(1)].done_without_response.contains(&none));
+    assert_eq!(world.produce_response(one), None);
+    assert!(world.done_without_response.contains(&none));
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, one)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(one)), Some(ErrorCode::None));
     assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (2, 0));
 }
 
@@ -72,8 +72,8 @@ fn too_few_in_sync_replicas_refuse_a_write_and_freeze_the_high_watermark() {
     world.produce(1, -1, &["a"]);
     let one = world.produce(1, 1, &["b"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, all)), Some(ErrorCode::NotEnoughReplicas));
-    assert_eq!(error_code(world.produce_response(1, one)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(all)), Some(ErrorCode::NotEnoughReplicas));
+    assert_eq!(error_code(world.produce_response(one)), Some(ErrorCode::None));
     assert_eq!((world.replica(1).persisted_end, world.replica(1).high_watermark), (1, 0));
     let events = world.events(1).filter(|kind| matches!(kind, EventKind::NotEnoughReplicas { .. })).count();
     assert_eq!(events, 1, "the retries of a producer cause one event");
@@ -119,17 +119,17 @@ fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
     world.run_until_idle();
     world.change_partition(P0, |state| state.isr = ids(&[1]));
     let first = world.produce_batch(1, -1, 30_000, &numbered(1));
-    assert_eq!(error_code(world.produce_response(1, first)), Some(ErrorCode::NotEnoughReplicas));
+    assert_eq!(error_code(world.produce_response(first)), Some(ErrorCode::NotEnoughReplicas));
     world.change_partition(P0, |state| state.isr = ids(&[1, 2, 3]));
     let second = world.produce_batch(1, -1, 30_000, &numbered(2));
     assert_eq!(
-        error_code(world.produce_response(1, second)),
+        error_code(world.produce_response(second)),
         Some(ErrorCode::NotEnoughReplicas),
         "it would be out of order"
     );
     let again = [world.produce_batch(1, -1, 30_000, &numbered(1)), world.produce_batch(1, -1, 30_000, &numbered(2))];
     world.run_until_idle();
-    assert_eq!(again.map(|token| error_code(world.produce_response(1, token))), [Some(ErrorCode::None); 2]);
+    assert_eq!(again.map(|token| error_code(world.produce_response(token))), [Some(ErrorCode::None); 2]);
 }
 
 #[test]
@@ -137,9 +137,9 @@ fn a_new_leader_keeps_what_it_has_beyond_its_high_watermark() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
     assert_eq!(world.replica(2).high_watermark, 0, "it has not heard of it yet");
-    world.kill(1, false);
+    world.kill(1);
     world.elect(2, &[2, 3]);
     assert_eq!((world.replica(2).log_end, world.replica(2).role), (1, ReplicaRole::Leader));
     assert_eq!(world.replica(2).high_watermark, 1, "the followers' positions bring it back at once");
@@ -155,15 +155,15 @@ fn a_follower_truncates_records_that_the_new_leader_lacks() {
     world.cut(1, 3);
     let lost = world.produce(1, -1, &["only on 1", "and not acknowledged"]);
     world.run_until_idle();
-    world.without_metadata.insert(BrokerId(1));
+    world.fixture.without_metadata.insert(BrokerId(1));
     world.elect(2, &[2, 3]);
     let token = world.produce(2, -1, &["b"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(2, token)), Some(ErrorCode::None));
-    world.cut.clear();
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
+    world.cut_links.clear();
     world.catch_up_metadata(1);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, lost)), Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(error_code(world.produce_response(lost)), Some(ErrorCode::NotLeaderOrFollower));
     let cut = EventKind::Truncated { partition: P0, from: 3, to: 1, reason: TruncationReason::DivergingEpoch };
     assert!(world.events(1).any(|kind| *kind == cut));
     world.advance(2_000);
@@ -184,7 +184,7 @@ fn a_fast_double_failover_leaves_no_replica_with_another_history() {
     world.produce(2, 1, &["second leader's"]);
     world.run_until_idle();
     world.elect(1, &[1]);
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(3_000);
     assert_eq!((world.log(2), world.log(3)), (world.log(1), world.log(1)));
     assert_eq!(world.isr().len(), 3);
@@ -198,7 +198,7 @@ fn leadership_without_a_single_write_still_leaves_its_epoch_in_the_log() {
     world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.elect(2, &[1, 2]);
-    let end = world.nodes[&BrokerId(2)].replicas.partitions.get(&P0).expect("a replica").log.epoch_end(1);
+    let end = world.process(2).replicas.partitions.get(&P0).expect("a replica").log.epoch_end(1);
     assert_eq!((end.epoch, end.end_offset), (1, 1));
     world.elect(1, &[1, 2]);
     world.produce(1, -1, &["b"]);
@@ -213,13 +213,13 @@ fn a_produce_that_loses_its_leader_gets_the_new_leader_and_its_address() {
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
     world.elect(2, &[1, 2, 3]);
-    let Some(Response::Produce(response)) = world.response(1, token) else { panic!("an answer") };
+    let Some(Response::Produce(response)) = world.responses.remove(&token) else { panic!("an answer") };
     let result = &response.responses[0].partition_responses[0];
     assert_eq!(ErrorCode::from_code(result.error_code), ErrorCode::NotLeaderOrFollower);
     assert_eq!((result.current_leader.leader_id.0, result.current_leader.leader_epoch), (2, 1));
     assert_eq!(response.node_endpoints[0].host.as_str(), "host-2");
     let token = world.produce(1, -1, &["b"]);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::NotLeaderOrFollower));
 }
 
 #[test]
@@ -230,10 +230,10 @@ fn parked_requests_continue_to_wait_when_the_leader_is_reelected() {
     world.run_until_idle();
     world.change_partition(P0, |state| state.leader_epoch += 1);
     world.run_until_idle();
-    assert_eq!(world.produce_response(1, token), None);
+    assert_eq!(world.produce_response(token), None);
     world.slow_disks.clear();
     world.advance(500);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -243,17 +243,17 @@ fn a_duplicate_batch_gets_its_first_offset_and_waits_for_replication() {
         |sequence| BatchBuilder::new().producer(7, 0, sequence).value(NOW_MS, b"v").build().expect("a batch");
     let first = world.produce_batch(1, -1, 30_000, &producer(0));
     world.run_until_idle();
-    assert_eq!(world.produce_response(1, first).map(|result| result.base_offset), Some(0));
+    assert_eq!(world.produce_response(first).map(|result| result.base_offset), Some(0));
     world.slow_disks.insert(BrokerId(2));
     world.produce_batch(1, -1, 30_000, &producer(1));
     let again = world.produce_batch(1, -1, 30_000, &producer(1));
     let old = world.produce_batch(1, -1, 30_000, &producer(0));
     world.run_until_idle();
-    assert_eq!(world.produce_response(1, again), None);
-    assert_eq!(world.produce_response(1, old).map(|result| result.base_offset), Some(0), "replicated long ago");
+    assert_eq!(world.produce_response(again), None);
+    assert_eq!(world.produce_response(old).map(|result| result.base_offset), Some(0), "replicated long ago");
     world.slow_disks.clear();
     world.run_until_idle();
-    assert_eq!(world.produce_response(1, again).map(|result| result.base_offset), Some(1));
+    assert_eq!(world.produce_response(again).map(|result| result.base_offset), Some(1));
     assert_eq!(world.replica(1).log_end, 2);
 }
 
@@ -263,15 +263,15 @@ fn a_produce_that_waits_too_long_times_out_and_a_closed_connection_forgets_it() 
     world.cut(1, 2);
     let token = world.produce_batch(1, -1, 100, &batch(&["a"]));
     world.advance(150);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::RequestTimedOut));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::RequestTimedOut));
     let token = world.produce(1, -1, &["b"]);
-    let node = world.nodes.get_mut(&BrokerId(1)).expect("a broker");
+    let node = world.process_mut(1);
     assert_eq!(node.replicas.parked_count(), 1);
     node.replicas.on_connection_closed(ConnectionId(1));
     assert_eq!(node.replicas.parked_count(), 0);
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(3_000);
-    assert_eq!(world.produce_response(1, token), None);
+    assert_eq!(world.produce_response(token), None);
     assert_eq!(world.replica(1).high_watermark, 2);
 }
 
@@ -279,11 +279,11 @@ fn a_produce_that_waits_too_long_times_out_and_a_closed_connection_forgets_it() 
 fn invalid_produce_requests_are_rejected_with_kafkas_codes() {
     let mut world = World::with_topic(1, &[1]);
     let token = world.produce(1, 7, &["a"]);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::InvalidRequiredAcks));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::InvalidRequiredAcks));
     let mut produce_error = |version, topic: TopicProduceData| {
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
-        let token = world.request(1, version, Request::Produce(request));
-        error_code(world.produce_response(1, token)).expect("an answer at once")
+        let token = world.submit(1, version, Request::Produce(request));
+        error_code(world.produce_response(token)).expect("an answer at once")
     };
     let data =
         |records: Option<bytes::Bytes>| vec![PartitionProduceData::default().with_index(0).with_records(records)];
@@ -304,24 +304,21 @@ fn metadata_from_before_the_registration_makes_no_leader_and_deletes_no_log() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
     world.advance(300);
-    world.kill(1, false);
+    let Process { broker_epoch, image, .. } = world.process(1).clone();
+    world.kill(1);
     world.elect(2, &[2, 3]);
-    let node = world.nodes.get_mut(&BrokerId(1)).expect("a broker");
-    node.replicas =
-        node.harness.step(|cx| ReplicaManager::recover(cx, StoreLosses::default())).expect("a readable store");
-    node.is_up = true;
-    node.broker_epoch += 5_000;
+    world.recover(BrokerId(1), broker_epoch + 5_000, image);
     // The image from before the broker's death still names it as the leader, and one without the topic gives it no
     // replica.
     let token = world.produce(1, -1, &["b"]);
-    world.nodes.get_mut(&BrokerId(1)).expect("a broker").image = Arc::default();
+    world.process_mut(1).image = Arc::default();
     let delta = MetadataDelta { is_snapshot: true, ..MetadataDelta::default() };
     world.step(BrokerId(1), |replicas, cx, rpc, env| {
         replicas.apply_metadata(cx, rpc, env, &delta);
     });
     assert!(world.has_replica(1));
     assert_eq!(world.replica(1).role, ReplicaRole::Idle);
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::NotLeaderOrFollower));
 }
 
 #[test]
@@ -329,22 +326,15 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.slow_disks.insert(BrokerId(2));
     let token = world.produce(1, -1, &["a"]);
-    let topic = world.image.topics.remove(&TOPIC).expect("the topic");
-    world.image.topic_ids.clear();
+    let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
+    world.fixture.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
     world.slow_disks.clear();
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::NotLeaderOrFollower));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::NotLeaderOrFollower));
     for broker in 1..=3 {
         assert!(!world.has_replica(broker));
-        assert!(
-            world.nodes[&BrokerId(broker)]
-                .harness
-                .store
-                .ops()
-                .iter()
-                .any(|op| { matches!(op, crate::io::StorageOp::DeleteLog { .. }) })
-        );
+        assert!(world.store(broker).ops().iter().any(|op| { matches!(op, crate::io::StorageOp::DeleteLog { .. }) }));
     }
     world.advance(3_000);
 }
@@ -353,9 +343,9 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
 #[test]
 fn no_log_is_given_the_identity_of_one_that_was_deleted() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    let given = world.nodes[&BrokerId(1)].replicas.dirs.last_log();
-    let topic = world.image.topics.remove(&TOPIC).expect("the topic");
-    world.image.topic_ids.clear();
+    let given = world.process(1).replicas.dirs.last_log();
+    let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
+    world.fixture.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
     world.run_until_idle();
     assert!(!world.has_replica(1));
@@ -382,7 +372,7 @@ fn a_reassignment_moves_the_records_and_the_old_replica_goes() {
     assert!(!world.has_replica(1));
     let token = world.produce(3, -1, &["b"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(3, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
     assert_eq!(world.log(3), world.log(2));
 }
 
@@ -397,7 +387,7 @@ fn a_reassignment_that_an_isr_change_completes_leaves_the_leader_with_the_new_re
     });
     world.advance(500);
     assert_eq!((world.isr(), world.has_replica(2)), ([1, 3].into(), false));
-    let node = &world.nodes[&BrokerId(1)];
+    let node = world.process(1);
     let leader = node.replicas.partitions.get(&P0).expect("a replica").as_leader().expect("the leader");
     assert_eq!(leader.followers.keys().copied().collect::<Vec<_>>(), ids(&[3]));
 }
@@ -408,10 +398,9 @@ fn a_fetch_response_of_an_earlier_leader_epoch_is_ignored() {
     world.set_config("min.insync.replicas", "1");
     world.advance(50);
     world.produce(1, 1, &["a"]);
-    world.without_metadata.insert(BrokerId(1));
+    world.fixture.without_metadata.insert(BrokerId(1));
     world.change_partition(P0, |state| state.leader_epoch += 1);
-    let (from, to, result) = world.messages.pop_front().expect("the answer with the record");
-    world.deliver(from, to, result);
+    assert!(world.deliver_next(), "the answer with the record");
     assert_eq!(world.replica(2).log_end, 0);
     world.catch_up_metadata(1);
     world.run_until_idle();
@@ -423,8 +412,8 @@ fn a_restarted_broker_remembers_its_high_watermark_as_far_as_it_was_written_down
     let mut world = World::with_topic(1, &[1]);
     world.produce(1, -1, &["a", "b", "c"]);
     world.advance(1_500);
-    world.kill(1, true);
-    let store = &world.nodes[&BrokerId(1)].harness.store;
+    world.power_loss(1);
+    let store = world.store(1);
     assert_eq!(HighWatermarkCheckpoint::recover(store).all(), [3]);
     world.start(1);
     assert_eq!(world.replica(1).high_watermark, 3);
@@ -436,12 +425,12 @@ fn a_lost_fetch_or_response_costs_less_than_the_lag_time() {
         let mut world = World::with_topic(2, &[1, 2]);
         world.set_config("min.insync.replicas", "1");
         world.advance(50);
-        world.cut.insert(lost);
+        world.cut_links.insert(lost);
         world.advance(100);
-        world.cut.clear();
+        world.cut_links.clear();
         let token = world.produce(1, -1, &["a"]);
         world.advance(700);
-        assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+        assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
         assert_eq!(world.isr().len(), 2);
     }
 }
@@ -450,14 +439,14 @@ fn a_lost_fetch_or_response_costs_less_than_the_lag_time() {
 fn a_leader_that_restarts_has_no_sessions_and_its_followers_begin_new_ones() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.advance(300);
-    world.kill(1, false);
+    world.kill(1);
     world.elect(2, &[2, 3]);
     world.start(1);
     world.advance(1_000);
     world.elect(1, &[1, 2, 3]);
     let token = world.produce(1, -1, &["a"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None));
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None));
 }
 
 #[test]
@@ -470,7 +459,7 @@ fn a_replica_far_behind_begins_where_the_leader_begins() {
     assert_eq!(world.isr(), [1, 2].into());
     // Within a batch: all of the batch is fetched, and its first record is hidden.
     world.step(BrokerId(1), |replicas, cx, _, _| replicas.move_log_start(cx, P0, 3));
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(3_000);
     assert_eq!((world.replica(3).log_start, world.replica(3).log_end), (3, 4));
     assert_eq!((world.log(3), world.isr().len()), (world.log(1), 3));
@@ -511,10 +500,10 @@ fn a_replica_ahead_of_its_unclean_leader_truncates_its_log() {
     world.advance(1_500);
     assert_eq!(world.replica(1).high_watermark, 3);
     world.elect(2, &[2]);
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(2_000);
     assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (0, 0));
-    let store = &world.nodes[&BrokerId(1)].harness.store;
+    let store = world.store(1);
     assert_eq!(HighWatermarkCheckpoint::recover(store).all(), [0], "a crash must not bring 3 back");
     world.produce(2, -1, &["x"]);
     world.advance(500);
@@ -524,14 +513,14 @@ fn a_replica_ahead_of_its_unclean_leader_truncates_its_log() {
 #[test]
 fn a_full_store_stops_the_fetchers_until_it_has_capacity() {
     let mut world = World::with_topic(2, &[1, 2]);
-    world.nodes.get_mut(&BrokerId(2)).expect("a broker").harness.store.full = true;
+    world.store_mut(2).full = true;
     world.set_config("min.insync.replicas", "1");
     world.produce(1, 1, &["a"]);
     world.run_until_idle();
     world.produce(1, 1, &["b"]);
     world.advance(300);
     assert_eq!(world.replica(2).log_end, 1, "what was under way came in");
-    world.nodes.get_mut(&BrokerId(2)).expect("a broker").harness.store.full = false;
+    world.store_mut(2).full = false;
     world.step(BrokerId(2), |replicas, cx, rpc, env| replicas.on_store_capacity(cx, rpc, env));
     world.run_until_idle();
     assert_eq!(world.replica(2).log_end, 2);
@@ -571,9 +560,9 @@ fn a_new_partition_does_not_wait_for_the_fetch_that_waits() {
     let data = PartitionProduceData::default().with_index(1).with_records(Some(batch(&["a"]).to_bytes()));
     let topic = TopicProduceData::default().with_name(topic_name()).with_partition_data(vec![data]);
     let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![topic]);
-    let token = world.request(1, 9, Request::Produce(request));
+    let token = world.submit(1, 9, Request::Produce(request));
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(1, token)), Some(ErrorCode::None), "no time has passed");
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "no time has passed");
 }
 
 #[test]
@@ -581,13 +570,13 @@ fn a_leader_that_applies_its_election_last_uses_earlier_fetch_positions() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     world.produce(1, -1, &["a"]);
     world.advance(300);
-    world.without_metadata.insert(BrokerId(2));
+    world.fixture.without_metadata.insert(BrokerId(2));
     world.elect(2, &[1, 2, 3]);
     assert_eq!(world.replica(2).role, ReplicaRole::Follower);
     world.catch_up_metadata(2);
     let token = world.produce(2, -1, &["b"]);
     world.run_until_idle();
-    assert_eq!(error_code(world.produce_response(2, token)), Some(ErrorCode::None), "no time has passed");
+    assert_eq!(error_code(world.produce_response(token)), Some(ErrorCode::None), "no time has passed");
 }
 
 #[test]
@@ -598,7 +587,7 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
     }
     world.run_until_idle();
     let all: Vec<PartitionId> = (0..20).map(|partition| PartitionId::new(TOPIC, partition)).collect();
-    let topic = Arc::make_mut(world.image.topics.get_mut(&TOPIC).expect("the topic"));
+    let topic = Arc::make_mut(world.fixture.image.topics.get_mut(&TOPIC).expect("the topic"));
     for state in topic.partitions.values_mut() {
         state.isr = ids(&[1]);
         state.partition_epoch += 1;
@@ -614,7 +603,7 @@ fn many_partitions_are_led_with_one_request_for_their_isr() {
         .collect();
     assert_eq!(request_sizes, [20]);
     world.run_until_idle();
-    assert_eq!(world.nodes[&BrokerId(1)].replicas.iter().filter(|(_, replica)| replica.is_leader()).count(), 20);
+    assert_eq!(world.process(1).replicas.iter().filter(|(_, replica)| replica.is_leader()).count(), 20);
 }
 
 #[test]
@@ -630,13 +619,13 @@ fn a_follower_at_a_gap_that_the_log_ends_in_gets_what_is_written_behind_it() {
     world.run_until_idle();
     let log = world.replica(1).log;
     let compacted = StorageOp::Rewrite { log, first_offset: 1, end_offset: 2, batches: Vec::new() };
-    world.nodes.get_mut(&BrokerId(1)).expect("it lives").harness.store.write(compacted);
-    world.cut.retain(|(a, b)| a.0 == 3 || b.0 == 3);
+    world.store_mut(1).write(compacted);
+    world.cut_links.retain(|(a, b)| a.0 == 3 || b.0 == 3);
     world.elect(2, &[2]);
     world.advance(500);
     assert_eq!((world.replica(1).log_end, world.log(1).len()), (2, 1), "its log ends in a gap");
     world.elect(1, &[1, 2]);
-    world.cut.clear();
+    world.cut_links.clear();
     world.advance(500);
     world.produce(1, 1, &["d"]);
     world.advance(500);

@@ -2,7 +2,7 @@
 
 use super::{GROUP, Member, TOPIC};
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
-use crate::txn::tests::world::World;
+use crate::txn::tests::world::{FAKE_PEER, World};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
@@ -22,9 +22,9 @@ fn assert_survives_crash(victim: impl Fn(&World) -> i32) {
     assert_eq!(a.fetch(&mut world, 0, &[(1, 1, 1), (2, 2, 2)]), (ErrorCode::None, vec![(2, 2, 2)]));
     let victim = victim(&world);
     world.kill(victim);
-    world.run_for(3_000);
+    world.advance(3_000);
     world.start(victim);
-    world.run_for(3_000);
+    world.advance(3_000);
     let mut b = Member::new("b");
     let mut acquired = Vec::new();
     for _ in 0..20 {
@@ -32,7 +32,7 @@ fn assert_survives_crash(victim: impl Fn(&World) -> i32) {
         if acquired.len() == 2 {
             break;
         }
-        world.run_for(500);
+        world.advance(500);
     }
     acquired.sort_unstable();
     // A new leader does not know the deliveries that were in progress.
@@ -75,7 +75,7 @@ fn a_leader_that_has_a_successor_cannot_write() {
     let (to, partition) = (state_coordinator(&world, 0), world.partition(TOPIC, 0));
     let mut operation = |operation| {
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
-        match world.request_as_peer(to, PeerRequest::ShareState(request)) {
+        match world.request_as_peer(to, FAKE_PEER, PeerRequest::ShareState(request)).expect("a response") {
             PeerResponse::ShareState(response) => response.error,
             other => panic!("{other:?}"),
         }
@@ -106,7 +106,7 @@ fn a_state_begins_when_its_coordinator_knows_the_topic() {
     let mut operation = |partition| {
         let operation = ShareStateOp::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
-        match world.request_as_peer(1, PeerRequest::ShareState(request)) {
+        match world.request_as_peer(1, FAKE_PEER, PeerRequest::ShareState(request)).expect("a response") {
             PeerResponse::ShareState(response) => response.error,
             other => panic!("{other:?}"),
         }

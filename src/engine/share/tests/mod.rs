@@ -4,13 +4,14 @@
 mod failover;
 mod offsets;
 
-use crate::txn::tests::world::{TOPIC, World, text};
+use crate::test_cluster::{TOPIC, text};
+use crate::txn::tests::world::World;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request as configs;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::ids::{ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::sync::Arc;
 
@@ -68,7 +69,7 @@ impl Member {
             if !self.assigned.is_empty() {
                 return;
             }
-            world.run_for(100);
+            world.advance(100);
         }
         panic!("no partitions");
     }
@@ -103,7 +104,7 @@ impl Member {
             .with_topics(vec![topic]);
         self.session_epoch += 1;
         let leader = world.leader(TOPIC, number);
-        world.send(leader, 2, Request::ShareFetch(request))
+        world.send_to(leader, 2, Request::ShareFetch(request))
     }
 
     /// The result of the acknowledgements, and the acquired records.
@@ -157,7 +158,7 @@ impl World {
             panic!("another API")
         };
         assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
-        self.run_for(200);
+        self.advance(200);
     }
 
     fn coordinator_for(&mut self, kind: i8, key: &str) -> i32 {
@@ -171,7 +172,7 @@ impl World {
             if response.coordinators[0].error_code == 0 {
                 return response.coordinators[0].node_id.0;
             }
-            self.run_for(100);
+            self.advance(100);
         }
         panic!("no coordinator");
     }
@@ -220,19 +221,19 @@ fn a_fetch_waits_for_records_and_a_lock_ends() {
     let (mut a, mut b) = (Member::new("a"), Member::new("b"));
     a.join(&mut world);
     let waits = a.begin_fetch(&mut world, 1, &[], 5_000);
-    world.run_for(500);
+    world.advance(500);
     assert!(!world.responses.contains_key(&waits));
     world.produce_records(1, 2);
     assert_eq!(a.fetch_response(&mut world, waits), (ErrorCode::None, vec![(0, 1, 1)]));
     let waits = b.begin_fetch(&mut world, 1, &[], 9_000);
-    world.run_for(4_000);
+    world.advance(4_000);
     assert!(!world.responses.contains_key(&waits));
     assert_eq!(b.fetch_response(&mut world, waits), (ErrorCode::None, vec![(0, 1, 2)]));
     assert_eq!(a.fetch(&mut world, 1, &[(0, 1, 1)]).0, ErrorCode::InvalidRecordState);
     // It renews its lock, and has the records when another would have got them.
-    world.run_for(4_000);
+    world.advance(4_000);
     assert_eq!(b.fetch(&mut world, 1, &[(0, 1, 4)]), (ErrorCode::None, vec![]));
-    world.run_for(4_000);
+    world.advance(4_000);
     assert_eq!(b.fetch(&mut world, 1, &[(0, 1, 1)]), (ErrorCode::None, vec![]));
 }
 
@@ -275,7 +276,7 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
     a.join(&mut world);
     world.produce_records(0, 2);
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 1, 1)]);
-    world.connection = 2;
+    world.connection = ConnectionId(2);
     let nothing = m::ShareAcknowledgeRequest::default()
         .with_group_id(Some(m::GroupId(text(GROUP))))
         .with_member_id(Some(text("a")))
@@ -285,7 +286,7 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
     };
     assert_eq!(response.error_code, 0);
     world.close(1, 2);
-    world.connection = 3;
+    world.connection = ConnectionId(3);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, []);
     world.close(1, 1);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(0, 1, 2)]);
@@ -322,10 +323,10 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
     assert_eq!(response.error_code, ErrorCode::GroupIdNotFound.code());
     // A silent member is out, and its group can be deleted.
     assert_eq!(world.delete_group(), ErrorCode::NonEmptyGroup);
-    world.run_for(11_000);
+    world.advance(11_000);
     assert_eq!(world.delete_group(), ErrorCode::None);
     assert_eq!(world.delete_group(), ErrorCode::GroupIdNotFound);
-    assert!(world.broker(1).share_states().shards().all(|shard| shard.states().is_empty()));
+    assert!(world.process(1).share_states().shards().all(|shard| shard.states().is_empty()));
     assert_eq!(a.heartbeat(&mut world), ErrorCode::GroupIdNotFound);
 }
 
@@ -333,7 +334,7 @@ impl World {
     fn begin_delete_group(&mut self) -> u64 {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![m::GroupId(text(GROUP))]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
-        self.send(coordinator, 2, Request::DeleteGroups(delete))
+        self.send_to(coordinator, 2, Request::DeleteGroups(delete))
     }
 
     fn delete_group(&mut self) -> ErrorCode {
@@ -345,7 +346,7 @@ impl World {
     /// The stored state of a partition.
     fn stored_state(&self, number: i32) -> Option<crate::share::record::ShareState> {
         let key = crate::share::SharePartitionKey::new(&Arc::from(GROUP), self.partition(TOPIC, number));
-        let of = |id: i32| self.broker(id).share_states().shards().find_map(|shard| shard.states().get(&key).cloned());
+        let of = |id: i32| self.process(id).share_states().shards().find_map(|shard| shard.states().get(&key).cloned());
         self.alive().into_iter().find_map(of)
     }
 }

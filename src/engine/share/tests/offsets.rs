@@ -1,7 +1,8 @@
 //! Tests requests for the offsets of a share group, and changes of them while it has no members.
 
 use super::{GROUP, GROUP_KEY_TYPE, Member, TOPIC};
-use crate::txn::tests::world::{World, text};
+use crate::test_cluster::text;
+use crate::txn::tests::world::World;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -39,7 +40,7 @@ impl World {
         let request =
             m::AlterShareGroupOffsetsRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
-        self.send(coordinator, 0, Request::AlterShareGroupOffsets(request))
+        self.send_to(coordinator, 0, Request::AlterShareGroupOffsets(request))
     }
 
     fn set_offset(&mut self, number: i32, offset: i64) -> ErrorCode {
@@ -128,12 +129,12 @@ fn a_coordinator_that_cannot_commit_changes_no_state() {
     others.iter().for_each(|id| world.kill(*id));
     let token = world.begin_set_offset(0, 0);
     let deletion = world.begin_delete_group();
-    world.run_for(6_000);
+    world.advance(6_000);
     let Response::AlterShareGroupOffsets(response) = world.wait_for_response(token) else { panic!("another API") };
     assert_ne!(response.responses[0].partitions[0].error_code, 0);
     let Response::DeleteGroups(response) = world.wait_for_response(deletion) else { panic!("another API") };
     assert_ne!(response.results[0].error_code, 0);
     others.iter().for_each(|id| world.start(*id));
-    world.run_for(10_000);
+    world.advance(10_000);
     assert_eq!(world.stored_state(0).map(|stored| stored.start_offset), Some(3));
 }

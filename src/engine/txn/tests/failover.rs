@@ -5,7 +5,7 @@ use kafkarium_protocol::peer::{PeerRequest, PeerResponse, TxnMarker, WriteTxnMar
 
 /// The state of all transactional ids on their coordinators.
 fn states(world: &World) -> Vec<crate::txn::snapshot::TransactionSnapshot> {
-    world.alive().into_iter().flat_map(|id| world.broker(id).transactions().snapshot()).collect()
+    world.alive().into_iter().flat_map(|id| world.process(id).transactions().snapshot()).collect()
 }
 
 #[test]
@@ -16,7 +16,7 @@ fn an_open_transaction_continues_under_the_next_coordinator() {
     let before = states(&world);
     let dead = world.coordinator();
     world.kill(dead);
-    world.run_for(1_500);
+    world.advance(1_500);
     let next = world.coordinator();
     assert!(next != dead);
     assert_eq!(states(&world), before, "the next coordinator knows what the last one knew");
@@ -41,15 +41,15 @@ fn the_next_coordinator_finishes_what_was_decided() {
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
-        world.lose_markers = true;
+        world.fixture.lose_markers = true;
         let Response::EndTxn(response) = world.request(coordinator, 5, Request::EndTxn(end)) else {
             panic!("an answer")
         };
         assert_eq!(response.error_code, 0);
         assert!(world.status().is_prepared());
         world.kill(coordinator);
-        world.lose_markers = false;
-        world.run_for(1_500);
+        world.fixture.lose_markers = false;
+        world.advance(1_500);
         world.wait_for_markers();
         let expected: &[&str] = if commits { &["a"] } else { &[] };
         for partition in [0, 1] {
@@ -68,14 +68,14 @@ fn markers_reach_a_partition_whose_leader_was_dead_when_the_transaction_ended() 
     let leader = world.leader(TOPIC, partition);
     world.kill(leader);
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
-    world.run_for(1_500);
+    world.advance(1_500);
     world.wait_for_markers();
     assert_eq!(world.read_committed(partition), (2, vec!["a".to_owned()]));
     world.start(leader);
-    world.run_for(2_000);
+    world.advance(2_000);
     let dead = world.alive().into_iter().find(|id| *id != leader && *id != coordinator).expect("three");
     world.kill(dead);
-    world.run_for(1_500);
+    world.advance(1_500);
     assert_eq!(world.read_committed(partition).1, ["a"]);
 }
 
@@ -87,7 +87,7 @@ fn read_committed_gets_the_end_offset_while_a_transaction_of_an_older_epoch_is_o
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
     let dead = world.leader(TOPIC, 0);
     world.kill(dead);
-    world.run_for(1_500);
+    world.advance(1_500);
     let leader = world.leader(TOPIC, 0);
     assert!(leader != dead);
     let latest =
@@ -137,7 +137,7 @@ fn the_marker_of_a_coordinator_that_was_replaced_is_refused() {
 #[test]
 fn a_restarted_broker_has_its_transactions_as_they_were() {
     let mut world = World::new(1);
-    world.transaction_timeout_ms = 60_000;
+    world.fixture.transaction_timeout_ms = 60_000;
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
     let (_, second) = world.end_txn(5, producer, true);
@@ -146,7 +146,7 @@ fn a_restarted_broker_has_its_transactions_as_they_were() {
     let mut before = states(&world);
     world.kill(1);
     world.start(1);
-    world.run_for(3_000);
+    world.advance(3_000);
     assert_eq!(world.coordinator(), 1);
     assert_eq!(world.read_committed(1), (0, vec![]), "it is still open");
     // A field that only a repeated InitProducerId needs is not written (`TransactionMetadata.lastProducerEpoch`).
@@ -160,7 +160,7 @@ fn a_restarted_broker_has_its_transactions_as_they_were() {
 #[test]
 fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
     let mut world = World::new(1);
-    world.transaction_timeout_ms = 60_000;
+    world.fixture.transaction_timeout_ms = 60_000;
     let first = world.init();
     assert_eq!(world.produce(12, first, 0, 0, "a"), ErrorCode::None);
     let (_, second) = world.end_txn(5, first, true);
@@ -175,7 +175,10 @@ fn a_marker_that_comes_late_or_twice_ends_nothing_of_the_next_transaction() {
     };
     let write = |world: &mut World| {
         let markers = vec![marker.clone()];
-        match world.request_as_peer(1, PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers })) {
+        match world
+            .request_as_peer(1, FAKE_PEER, PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers }))
+            .expect("a response")
+        {
             PeerResponse::WriteTxnMarkers(response) => response.results[0][0],
             other => panic!("{other:?}"),
         }

@@ -6,6 +6,7 @@ mod offsets;
 mod random;
 pub(crate) mod world;
 
+use crate::test_cluster::{TOPIC, text};
 use crate::txn::coordinator_of;
 use crate::txn::metadata::TransactionStatus;
 use kafka_protocol::messages as m;
@@ -14,7 +15,7 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{self, BatchBuilder};
-use world::{TOPIC, World, text};
+use world::{FAKE_PEER, World};
 
 const ID: &str = "payments";
 
@@ -46,7 +47,7 @@ impl World {
             if found.error_code == 0 && known.is_some_and(|known| self.alive().contains(&known)) {
                 return known.expect("just seen");
             }
-            self.run_for(50);
+            self.advance(50);
         }
         panic!("no coordinator");
     }
@@ -56,7 +57,7 @@ impl World {
         let given = expected.unwrap_or(Producer { id: -1, epoch: -1 });
         let init = m::InitProducerIdRequest::default()
             .with_transactional_id(Some(transactional_id()))
-            .with_transaction_timeout_ms(self.transaction_timeout_ms)
+            .with_transaction_timeout_ms(self.fixture.transaction_timeout_ms)
             .with_producer_id(m::ProducerId(given.id))
             .with_producer_epoch(given.epoch);
         let Response::InitProducerId(response) = self.request(coordinator, 4, Request::InitProducerId(init)) else {
@@ -78,7 +79,7 @@ impl World {
                     | ErrorCode::ConcurrentTransactions
                     | ErrorCode::NotCoordinator
                     | ErrorCode::CoordinatorNotAvailable,
-                ) => self.run_for(20),
+                ) => self.advance(20),
                 Err(other) => panic!("{other}"),
             }
         }
@@ -100,7 +101,7 @@ impl World {
             .with_v3_and_below_producer_id(m::ProducerId(producer.id))
             .with_v3_and_below_producer_epoch(producer.epoch)
             .with_v3_and_below_topics(vec![topic]);
-        self.send(coordinator, 3, Request::AddPartitionsToTxn(add))
+        self.send_to(coordinator, 3, Request::AddPartitionsToTxn(add))
     }
 
     fn add_result(&mut self, token: u64) -> ErrorCode {
@@ -145,7 +146,7 @@ impl World {
             .with_acks(-1)
             .with_timeout_ms(1_000)
             .with_topic_data(vec![data]);
-        self.send(leader, version, Request::Produce(produce))
+        self.send_to(leader, version, Request::Produce(produce))
     }
 
     fn produce_result(&mut self, token: u64) -> ErrorCode {
@@ -197,7 +198,7 @@ impl World {
 
     fn status(&mut self) -> TransactionStatus {
         let coordinator = self.coordinator();
-        let shards = self.broker(coordinator).transactions().shards();
+        let shards = self.process(coordinator).transactions().shards();
         shards.into_iter().find_map(|shard| shard.committed_state(ID).map(|state| state.status)).expect("a known id")
     }
 
@@ -205,11 +206,11 @@ impl World {
     fn wait_for_markers(&mut self) {
         for _ in 0..500 {
             let coordinator = self.coordinator();
-            let found = self.broker(coordinator).transactions().snapshot();
+            let found = self.process(coordinator).transactions().snapshot();
             if found.iter().any(|known| &*known.id == ID && !known.is_open()) {
                 return;
             }
-            self.run_for(10);
+            self.advance(10);
         }
         panic!("the transaction hangs");
     }
@@ -272,9 +273,9 @@ fn no_record_overtakes_one_whose_verification_failed() {
     let partition = (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
     assert_eq!(world.add_partitions(producer, &[partition]), ErrorCode::None);
     // The leader's verification request for the first batch is lost, but not the one for the second.
-    world.lose_verifications = true;
+    world.fixture.lose_verifications = true;
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::NotEnoughReplicas);
-    world.lose_verifications = false;
+    world.fixture.lose_verifications = false;
     assert_eq!(world.produce(9, producer, partition, 1, "b"), ErrorCode::NotEnoughReplicas, "it would be the first");
     assert_eq!(world.produce(9, producer, partition, 0, "a"), ErrorCode::None);
     assert_eq!(world.produce(9, producer, partition, 1, "b"), ErrorCode::None);
@@ -308,12 +309,12 @@ fn a_transaction_can_begin_while_the_previous_markers_are_in_flight() {
     let coordinator = world.coordinator();
     let partition = (0..2).find(|number| world.leader(TOPIC, *number) != coordinator).expect("two leaders");
     assert_eq!(world.produce(12, first, partition, 0, "a"), ErrorCode::None);
-    world.late_markers = Some(Vec::new());
+    world.fixture.late_markers = Some(Vec::new());
     let (result, second) = world.end_txn(5, first, true);
     assert_eq!(result, ErrorCode::None);
     // The coordinator is busy, so the leader will repeat its verification request; the marker ends the guard of the first one.
     let token = world.send_batch(12, second, partition, 0, "b");
-    assert_eq!(world.late_markers.as_ref().map(Vec::len), Some(1));
+    assert_eq!(world.fixture.late_markers.as_ref().map(Vec::len), Some(1));
     world.deliver_markers();
     assert_eq!(world.produce_result(token), ErrorCode::None);
     assert_eq!(world.end_txn(5, second, true).0, ErrorCode::None);
@@ -345,14 +346,14 @@ fn a_timed_out_transaction_is_aborted_and_an_idle_id_expires() {
     let mut world = World::with_config(1, |cluster| cluster.transactional_id_expiration_ms = 10_000);
     let producer = world.init();
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
-    world.run_for(1_500);
+    world.advance(1_500);
     assert_eq!(world.status(), TransactionStatus::Ongoing);
-    world.run_for(1_500);
+    world.advance(1_500);
     assert_eq!(world.status(), TransactionStatus::CompleteAbort);
     assert_eq!(world.read_committed(0), (2, vec![]));
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::ProducerFenced);
-    world.run_for(12_000);
-    assert!(world.broker(1).transactions().snapshot().is_empty());
+    world.advance(12_000);
+    assert!(world.process(1).transactions().snapshot().is_empty());
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::InvalidProducerIdMapping);
 }
 

@@ -15,7 +15,7 @@ impl World {
             if let Some(known) = known.filter(|known| self.alive().contains(known)) {
                 return known;
             }
-            self.run_for(50);
+            self.advance(50);
         }
         panic!("no coordinator");
     }
@@ -116,13 +116,13 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
     assert_eq!(world.commit_offset(5, producer, 5), ErrorCode::None);
     let dead = world.group_coordinator();
     world.kill(dead);
-    world.run_for(1_500);
+    world.advance(1_500);
     assert_eq!(world.fetch_offset(true), Err(ErrorCode::UnstableOffsetCommit), "the next coordinator knows of it");
     for _ in 0..50 {
         match world.end_txn(5, producer, true).0 {
             ErrorCode::None => break,
             ErrorCode::CoordinatorLoadInProgress | ErrorCode::NotCoordinator | ErrorCode::ConcurrentTransactions => {
-                world.run_for(50);
+                world.advance(50);
             }
             other => panic!("{other}"),
         }
@@ -131,10 +131,10 @@ fn offsets_join_a_transaction_of_version_two_by_themselves_and_survive_their_coo
     assert_eq!(world.fetch_offset(true), Ok(5));
     assert_eq!(world.read_committed(0).1, ["out"]);
     world.start(dead);
-    world.run_for(2_000);
+    world.advance(2_000);
     let second = world.group_coordinator();
     world.kill(second);
-    world.run_for(1_500);
+    world.advance(1_500);
     assert_eq!(world.fetch_offset(true), Ok(5), "read anew from the log");
 }
 
@@ -152,7 +152,7 @@ fn a_stable_offset_fetch_never_returns_an_old_offset_while_a_transaction_ends() 
             .with_producer_epoch(producer.epoch)
             .with_committed(true);
         world.persist_budget = Some(writes);
-        world.send(1, 5, Request::EndTxn(end));
+        world.send_to(1, 5, Request::EndTxn(end));
         let found = world.fetch_offset(true);
         assert!(matches!(found, Ok(5) | Err(ErrorCode::UnstableOffsetCommit)), "{writes} writes: {found:?}");
         outcomes.insert(found.is_ok());
@@ -190,7 +190,7 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::None);
     world.wait_for_markers();
     assert_eq!(world.fetch_offset(true), Ok(5));
-    assert!(!world.broker(dead).is_active_controller(), "or nobody could delete anything");
+    assert!(!world.process(dead).is_active_controller(), "or nobody could delete anything");
     world.kill(dead);
     let any = world.alive()[0];
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(TOPIC))]);
@@ -210,6 +210,6 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     let leader = |world: &World| group::coordinator_of(world.image(), GROUP).map(|broker| broker.0);
     assert_eq!(leader(&world), Some(dead), "nobody has taken over yet");
     world.group_coordinator();
-    world.run_for(500);
+    world.advance(500);
     assert_eq!(world.fetch_offset(false), Ok(-1));
 }

@@ -27,7 +27,7 @@ struct Bank {
 impl Bank {
     fn new(seed: u64) -> Bank {
         let mut world = World::new(3);
-        world.transaction_timeout_ms = 60_000;
+        world.fixture.transaction_timeout_ms = 60_000;
         let rng = Prng::new(seed);
         Bank { world, rng, dead: None, producer: None, sequences: [0, 0], uses_v2: !seed.is_multiple_of(3) }
     }
@@ -39,28 +39,28 @@ impl Bank {
                 let victim = i32::try_from(self.rng.range(1, 3)).expect("one of three");
                 self.world.kill(victim);
                 self.dead = Some(victim);
-                self.world.run_for(1_500);
+                self.world.advance(1_500);
             }
             (2 | 3, Some(dead)) => {
                 self.world.start(dead);
-                self.world.run_for(2_500);
+                self.world.advance(2_500);
             }
             (4, dead) => {
-                self.world.lose_markers = !self.world.lose_markers;
+                self.world.fixture.lose_markers = !self.world.fixture.lose_markers;
                 self.dead = dead;
             }
             (_, dead) => self.dead = dead,
         }
         let pause = self.rng.range(0, 60);
-        self.world.run_for(pause);
+        self.world.advance(pause);
     }
 
     fn producer(&mut self) -> Producer {
         if let Some(producer) = self.producer {
             return producer;
         }
-        self.world.lose_markers = false;
-        self.world.run_for(1_500);
+        self.world.fixture.lose_markers = false;
+        self.world.advance(1_500);
         let producer = self.world.init();
         self.sequences = [0, 0];
         self.producer = Some(producer);
@@ -74,7 +74,7 @@ impl Bank {
         for _ in 0..20 {
             match self.world.add_partitions(producer, &[0, 1]) {
                 ErrorCode::None => return Ok(()),
-                ErrorCode::ConcurrentTransactions => self.world.run_for(50),
+                ErrorCode::ConcurrentTransactions => self.world.advance(50),
                 error => return Err(error),
             }
         }
@@ -95,7 +95,7 @@ impl Bank {
                 | ErrorCode::NotEnoughReplicas
                 | ErrorCode::NotEnoughReplicasAfterAppend
                 | ErrorCode::RequestTimedOut
-                | ErrorCode::ConcurrentTransactions => self.world.run_for(100),
+                | ErrorCode::ConcurrentTransactions => self.world.advance(100),
                 other => return Err(other),
             }
         }
@@ -119,7 +119,7 @@ impl Bank {
                     | ErrorCode::CoordinatorNotAvailable
                     | ErrorCode::CoordinatorLoadInProgress,
                     _,
-                ) => self.world.run_for(50),
+                ) => self.world.advance(50),
                 _ => break,
             }
         }
@@ -145,24 +145,24 @@ impl Bank {
 
     /// Heals all faults; afterwards no transaction is open.
     fn heal(&mut self) {
-        self.world.lose_markers = false;
+        self.world.fixture.lose_markers = false;
         if let Some(dead) = self.dead.take() {
             self.world.start(dead);
         }
-        self.world.run_for(4_000);
+        self.world.advance(4_000);
         self.producer = None;
         self.producer();
         self.world.wait_for_markers();
-        self.world.run_for(500);
+        self.world.advance(500);
     }
 
     fn assert_nothing_hangs(&self, seed: u64) {
         for id in self.world.alive() {
-            let open: Vec<_> = self.world.broker(id).transactions().snapshot();
+            let open: Vec<_> = self.world.process(id).transactions().snapshot();
             assert!(open.iter().all(|found| !found.is_open()), "seed {seed}: {open:?}");
             for partition in [0, 1] {
                 let partition = self.world.partition(TOPIC, partition);
-                let log = self.world.broker(id).replicas().log(partition).expect("a replica");
+                let log = self.world.process(id).replicas().log(partition).expect("a replica");
                 let end = log.end_offset();
                 assert_eq!(log.last_stable_offset(end), end, "seed {seed}: {partition} on broker {id}");
             }
