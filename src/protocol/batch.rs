@@ -3,6 +3,8 @@
 //!
 //! A [`Batch`] is two shared pieces, header and body. Base offset and leader epoch are not covered by the CRC, so a
 //! leader writes a new header and keeps the body by reference. `records.rs` decodes records.
+//!
+//! `kafka-protocol` is not used for batches: it decodes and copies every record, and this module checks them in place.
 
 use crate::error::ErrorCode;
 use bytes::{BufMut, Bytes, BytesMut};

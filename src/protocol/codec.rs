@@ -7,6 +7,7 @@ use crate::api::{ApiKey, for_each_admin_api, for_each_api};
 use crate::fetch::{self, FetchReply};
 use crate::messages::*;
 use crate::schema::Schema;
+use crate::varint;
 use crate::{newer_versions, schema, topic_ids, walk};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use core::net::IpAddr;
@@ -326,6 +327,7 @@ pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), Decod
 }
 
 fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
+    let take_varint = |rest: &mut &[u8]| varint::take_u64(rest, varint::MAX_BYTES_32).ok();
     let count = take_varint(rest)?;
     for _ in 0..count {
         take_varint(rest)?;
@@ -333,18 +335,6 @@ fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
         rest.split_off(..size)?;
     }
     Some(())
-}
-
-fn take_varint(rest: &mut &[u8]) -> Option<u64> {
-    let mut value = 0;
-    for shift in (0..35).step_by(7) {
-        let byte = rest.try_get_u8().ok()?;
-        value |= u64::from(byte & 0x7F) << shift;
-        if byte & 0x80 == 0 {
-            return Some(value);
-        }
-    }
-    None
 }
 
 /// The frame of a response.

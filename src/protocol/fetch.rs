@@ -7,6 +7,7 @@
 use crate::batch::{Batch, BatchError, HEADER_SIZE};
 use crate::error::ErrorCode;
 use crate::ids::{BrokerId, EpochEnd, LeaderHint, TopicId};
+use crate::varint;
 use bytes::{BufMut, Bytes, BytesMut};
 
 /// The response to Fetch.
@@ -133,12 +134,7 @@ impl ChunkWriter {
     }
 
     fn put_varint(&mut self, value: usize) {
-        let mut rest = u64::try_from(value).expect("a length fits 64 bits");
-        while rest >= 0x80 {
-            self.current.put_u8(u8::try_from(rest & 0x7F).expect("seven bits") | 0x80);
-            rest >>= 7;
-        }
-        self.current.put_u8(u8::try_from(rest).expect("seven bits"));
+        varint::put_u64(&mut self.current, u64::try_from(value).expect("a length fits 64 bits"));
     }
 
     fn put_string(&mut self, text: &str) {

@@ -3,6 +3,8 @@
 //! Invariants: an invalid length is refused before any allocation. An incomplete frame uses at most twice the received
 //! bytes (and [`READ_AHEAD_BYTES`]), unless the caller has a budget for it. It reads no socket, and does not depend on
 //! the content of frames.
+//!
+//! No library is used, because the usual codecs allocate the length that a frame claims.
 
 use bytes::{Buf, Bytes, BytesMut};
 

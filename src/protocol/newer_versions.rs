@@ -8,8 +8,8 @@
 //! Invariant: bytes are checked before they are read.
 
 use crate::api::ApiKey;
-use crate::messages::put_varint;
 use crate::schema::{FieldType, Schema};
+use crate::varint::{put_varint, take_u32};
 use crate::walk::{self, FieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::Range;
@@ -205,7 +205,8 @@ impl FieldRewriter<'_> {
 
     /// Handles the end of a structure: moves its later fields.
     fn on_struct_end(&mut self, open: OpenContainer, end: usize) {
-        let Some((count, mut rest)) = read_varint(&self.body[open.untagged_end..end]) else { return };
+        let mut rest = &self.body[open.untagged_end..end];
+        let Ok(count) = take_u32(&mut rest) else { return };
         if self.to_tags {
             if open.added_fields.is_empty() {
                 return;
@@ -229,12 +230,8 @@ impl FieldRewriter<'_> {
         let mut values: TaggedFields = TaggedFields::new();
         for _ in 0..count {
             let field_start = rest;
-            let Some((tag, after)) = read_varint(rest) else { return };
-            let Some((size, after)) = read_varint(after) else { return };
-            let Some((content, after)) = after.split_at_checked(usize::try_from(size).unwrap_or(usize::MAX)) else {
-                return;
-            };
-            rest = after;
+            let (Ok(tag), Ok(size)) = (take_u32(&mut rest), take_u32(&mut rest)) else { return };
+            let Some(content) = rest.split_off(..usize::try_from(size).unwrap_or(usize::MAX)) else { return };
             let tag = i32::try_from(tag).unwrap_or(-1);
             if open.insert_positions.iter().any(|(added, _)| added.tag == tag) {
                 values.insert(tag, Bytes::copy_from_slice(content));
@@ -335,19 +332,6 @@ pub(super) fn to_tagged(body: &Bytes, schema: &Schema, version: i16) -> Result<B
 /// If the bytes are not a valid body.
 pub(super) fn from_tagged(body: &[u8], schema: &Schema, fallback: i16) -> Result<Bytes, walk::WalkError> {
     rewrite_fields(body, schema, fallback, false)
-}
-
-/// A number in groups of seven bits, and the bytes after it.
-fn read_varint(bytes: &[u8]) -> Option<(u32, &[u8])> {
-    let mut value = 0_u32;
-    for (at, shift) in (0..5).zip((0..35).step_by(7)) {
-        let byte = *bytes.get(at)?;
-        value |= u32::from(byte & 0x7F).checked_shl(shift)?;
-        if byte & 0x80 == 0 {
-            return Some((value, &bytes[at + 1..]));
-        }
-    }
-    None
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 //! 7677) and its messages.
 //!
 //! Not here: the exchanges. The client's is in `client/sasl.rs`, the broker's in `engine/access/login`.
+//!
+//! The cryptography is ring's. No SCRAM crate is used, because they lack Kafka's deviations: no SASLprep, and extensions for delegation tokens.
 
 use ring::{digest, hmac, pbkdf2};
 use serde::{Deserialize, Serialize};

@@ -7,6 +7,7 @@
 //! Not here: which metrics clients send, and how often (`engine/telemetry`).
 
 use crate::compression::Compression;
+use crate::varint::{self, VarintError};
 use serde::{Deserialize, Serialize};
 
 /// The prefix of all metric names.
@@ -220,15 +221,10 @@ impl<'a> ProtoReader<'a> {
     }
 
     fn read_varint(&mut self) -> Result<u64, MetricsDecodeError> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let byte = self.read_bytes(1)?[0];
-            value |= u64::from(byte & 0x7F) << shift;
-            if byte < 0x80 {
-                return Ok(value);
-            }
-        }
-        Err(MetricsDecodeError("a number is too long".to_owned()))
+        varint::take_u64(&mut self.0, varint::MAX_BYTES_64).map_err(|error| match error {
+            VarintError::Truncated => MetricsDecodeError("a field is cut off".to_owned()),
+            VarintError::TooLong => MetricsDecodeError("a number is too long".to_owned()),
+        })
     }
 }
 
@@ -237,14 +233,10 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    fn varint(mut value: u64) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        while value >= 0x80 {
-            bytes.push((value & 0x7F) as u8 | 0x80);
-            value >>= 7;
-        }
-        bytes.push(value as u8);
-        bytes
+    fn varint(value: u64) -> Vec<u8> {
+        let mut bytes = bytes::BytesMut::new();
+        varint::put_u64(&mut bytes, value);
+        bytes.to_vec()
     }
 
     fn message(number: u64, inner: &[u8]) -> Vec<u8> {

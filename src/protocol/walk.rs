@@ -8,6 +8,7 @@
 //! and record batches are not checked.
 
 use crate::schema::{Field, FieldType, Schema};
+use crate::varint::{self, VarintError};
 use std::ops::Range;
 
 /// The maximum number of elements in a request (of arrays of anything but numbers, and unknown tagged fields). Each can
@@ -162,15 +163,13 @@ impl<V: FieldVisitor> SchemaWalker<'_, V> {
     /// A number of up to 32 bits in groups of seven. The crate stops after five bytes whatever the fifth contains, and
     /// drops bits that do not fit. Both are errors here.
     fn read_varint(&mut self, field: &'static str) -> Result<u32, WalkError> {
-        let mut value = 0_u64;
-        for shift in (0..35).step_by(7) {
-            let [byte] = self.read_array(field)?;
-            value |= u64::from(byte & 0x7F) << shift;
-            if byte & 0x80 == 0 {
-                return u32::try_from(value).map_err(|_| WalkError::LongVarint { field });
-            }
-        }
-        Err(WalkError::LongVarint { field })
+        let mut rest = &self.bytes[self.at..];
+        let value = varint::take_u64(&mut rest, varint::MAX_BYTES_32).map_err(|error| match error {
+            VarintError::Truncated => WalkError::Truncated { field, needed: 1, remaining: 0 },
+            VarintError::TooLong => WalkError::LongVarint { field },
+        })?;
+        self.at = self.bytes.len() - rest.len();
+        u32::try_from(value).map_err(|_| WalkError::LongVarint { field })
     }
 
     /// A length or count; `None` for null.

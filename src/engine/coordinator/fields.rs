@@ -1,7 +1,8 @@
 //! Reads and writes the fields of coordinators' records, like Kafka's generated classes.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-pub use kafkarium_protocol::messages::put_varint;
+pub use kafkarium_protocol::varint::put_varint;
+use kafkarium_protocol::varint::take_u32;
 use std::sync::Arc;
 
 /// A record that does not match its type and version.
@@ -75,15 +76,7 @@ impl<'a> FieldReader<'a> {
     }
 
     fn varint(&mut self) -> Result<u32, MalformedRecordError> {
-        let mut value = 0_u32;
-        for shift in (0..35).step_by(7) {
-            let byte = self.bytes.try_get_u8().map_err(|_| MalformedRecordError)?;
-            value |= u32::from(byte & 0x7F).checked_shl(shift).ok_or(MalformedRecordError)?;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(MalformedRecordError)
+        take_u32(&mut self.bytes).map_err(|_| MalformedRecordError)
     }
 
     /// A length; `None` for null.

@@ -10,6 +10,8 @@
 
 pub mod streams;
 
+pub use crate::varint::put_varint;
+use crate::varint::{self, VarintError};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 pub use kafka_protocol::messages::*;
 use kafka_protocol::protocol::StrBytes;
@@ -101,25 +103,11 @@ impl WireField for bool {
     }
 }
 
-/// Writes a number in groups of seven bits, the lowest first.
-pub fn put_varint(to: &mut BytesMut, mut value: u32) {
-    while value >= 0x80 {
-        to.put_u8(u8::try_from(value & 0x7F).expect("seven bits") | 0x80);
-        value >>= 7;
-    }
-    to.put_u8(u8::try_from(value).expect("seven bits"));
-}
-
 fn take_varint(from: &mut Bytes) -> Result<u32, String> {
-    let mut value = 0_u32;
-    for shift in (0..35).step_by(7) {
-        let byte = from.try_get_u8().map_err(truncated_error)?;
-        value |= u32::from(byte & 0x7F).checked_shl(shift).unwrap_or(0);
-        if byte & 0x80 == 0 {
-            return Ok(value);
-        }
-    }
-    Err("a number of more than five bytes".to_owned())
+    varint::take_from(from, varint::take_u32).map_err(|error| match error {
+        VarintError::Truncated => truncated_error(error),
+        VarintError::TooLong => "a number of more than five bytes".to_owned(),
+    })
 }
 
 /// A compact length: 0 for null, otherwise the number plus one.

@@ -4,6 +4,7 @@
 //! The encoder of the crate `kafka-protocol` is not used: it starts a new batch whenever offset and sequence number diverge.
 
 use crate::batch::{Batch, BatchHeader};
+use crate::varint::{self, put_i64 as put_varint};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 mod filter;
@@ -249,15 +250,6 @@ fn decode_record(header: &BatchHeader, mut bytes: Bytes) -> Result<Record, Recor
     Ok(Record { offset: header.base_offset.wrapping_add(offset_delta), timestamp, key, value, headers })
 }
 
-fn put_varint(to: &mut BytesMut, value: i64) {
-    let mut rest = (value.cast_unsigned() << 1) ^ (value >> 63).cast_unsigned();
-    while rest >= 0x80 {
-        to.put_u8(u8::try_from(rest & 0x7F).expect("seven bits") | 0x80);
-        rest >>= 7;
-    }
-    to.put_u8(u8::try_from(rest).expect("seven bits"));
-}
-
 fn put_length(to: &mut BytesMut, length: usize) {
     put_varint(to, i64::try_from(length).expect("a length fits 63 bits"));
 }
@@ -273,15 +265,7 @@ fn put_nullable(to: &mut BytesMut, bytes: Option<&[u8]>) {
 }
 
 fn take_varint(from: &mut Bytes) -> Result<i64, RecordError> {
-    let mut value = 0_u64;
-    for shift in (0..64).step_by(7) {
-        let byte = from.try_get_u8().map_err(|_| RecordError::Malformed)?;
-        value |= u64::from(byte & 0x7F) << shift;
-        if byte & 0x80 == 0 {
-            return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
-        }
-    }
-    Err(RecordError::Malformed)
+    varint::take_from(from, |rest| varint::take_i64(rest, varint::MAX_BYTES_64)).map_err(|_| RecordError::Malformed)
 }
 
 /// A length; `None` for −1.

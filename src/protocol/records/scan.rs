@@ -9,6 +9,7 @@
 
 use super::{Compression, RecordError, iterate, put_length, put_varint, take_nullable, take_varint};
 use crate::batch::{Batch, BatchHeader};
+use crate::varint;
 use bytes::{Buf, BufMut, BytesMut};
 use std::ops::ControlFlow;
 
@@ -76,7 +77,8 @@ fn scan_body(
 #[inline]
 fn scan_record(base_timestamp: i64, mut rest: ByteReader<'_>) -> Result<RecordSummary, RecordError> {
     rest.read_bytes(1)?;
-    let timestamp = base_timestamp.checked_add(rest.read_varint(10)?).ok_or(RecordError::Malformed)?;
+    let timestamp =
+        base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(RecordError::Malformed)?;
     let offset_delta = rest.read_i32()?;
     let has_key = rest.skip_nullable()?;
     rest.skip_nullable()?;
@@ -103,25 +105,12 @@ impl<'a> ByteReader<'a> {
     /// A zigzag-encoded number with a maximum number of bytes.
     #[inline]
     fn read_varint(&mut self, bytes_max: usize) -> Result<i64, RecordError> {
-        // Nearly all numbers of a record are below 64.
-        if let [byte @ 0..0x80, rest @ ..] = self.0 {
-            self.0 = rest;
-            return Ok(i64::from(byte >> 1) ^ -i64::from(byte & 1));
-        }
-        let mut value = 0_u64;
-        for (index, &byte) in self.0.iter().take(bytes_max).enumerate() {
-            value |= u64::from(byte & 0x7F) << (7 * index);
-            if byte & 0x80 == 0 {
-                self.0 = &self.0[index + 1..];
-                return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
-            }
-        }
-        Err(RecordError::Malformed)
+        varint::take_i64(&mut self.0, bytes_max).map_err(|_| RecordError::Malformed)
     }
 
     #[inline]
     fn read_i32(&mut self) -> Result<i32, RecordError> {
-        i32::try_from(self.read_varint(5)?).map_err(|_| RecordError::Malformed)
+        i32::try_from(self.read_varint(varint::MAX_BYTES_32)?).map_err(|_| RecordError::Malformed)
     }
 
     /// A length; `None` for −1.
