@@ -4,11 +4,11 @@
 use crate::api::{GroupApi, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
-use crate::group::GroupCoordinators;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{ConsumerMember, Partitions};
 use crate::group::consumer::update::select_assignor;
 use crate::group::responses::text;
+use crate::group::{GroupCoordinators, GroupKind};
 use crate::io::Ctx;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName};
@@ -32,23 +32,12 @@ impl GroupApi for ConsumerGroupDescribeRequest {
         // Returns each group once, because a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.shard_for_read(context, id) {
-                _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),
-                Err(error) => error_group(error, None),
-                Ok(shard) => match shard.committed().group(id) {
-                    Some(group) if group.consumer.exists() => describe_group(context, &group.consumer, header.version),
-                    found => {
-                        let is_classic = found.is_some() || shard.group(id).is_some();
-                        let reason = if is_classic { "is not a consumer group" } else { "not found" };
-                        error_group(ErrorCode::GroupIdNotFound, Some(format!("Group {} {reason}.", id.as_str())))
-                    }
-                },
+            let mut described = match groups.group_for_read(context, GroupKind::Consumer, id) {
+                Ok(group) => describe_group(context, &group.consumer, header.version),
+                Err((error, message)) => error_group(error, message),
             };
-            described.authorized_operations = if request.include_authorized_operations && described.error_code == 0 {
-                visible::GROUP_OPERATIONS
-            } else {
-                visible::OPERATIONS_OMITTED
-            };
+            described.authorized_operations =
+                visible::group_operations(request.include_authorized_operations, described.error_code);
             described.with_group_id(id.clone())
         });
         let response = ConsumerGroupDescribeResponse::default().with_groups(described.collect());

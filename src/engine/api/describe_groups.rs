@@ -38,11 +38,8 @@ impl GroupApi for DescribeGroupsRequest {
                     None => dead_group(id, "not found", header.version),
                 },
             };
-            described.authorized_operations = if request.include_authorized_operations && described.error_code == 0 {
-                visible::GROUP_OPERATIONS
-            } else {
-                visible::OPERATIONS_OMITTED
-            };
+            described.authorized_operations =
+                visible::group_operations(request.include_authorized_operations, described.error_code);
             described.with_group_id(id.clone())
         });
         let response = DescribeGroupsResponse::default().with_groups(described.collect());

@@ -4,11 +4,11 @@
 use crate::api::{GroupApi, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
-use crate::group::GroupCoordinators;
 use crate::group::responses::text;
 use crate::group::share::assignor;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareMember;
+use crate::group::{GroupCoordinators, GroupKind};
 use crate::io::Ctx;
 use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
@@ -28,23 +28,12 @@ impl GroupApi for ShareGroupDescribeRequest {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.shard_for_read(context, id) {
-                _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),
-                Err(error) => error_group(error, None),
-                Ok(shard) => match shard.committed().group(id) {
-                    Some(group) if group.share.exists() => describe_group(context.env.image, &group.share),
-                    found => {
-                        let is_other = found.is_some() || shard.group(id).is_some();
-                        let reason = if is_other { "is not a share group" } else { "not found" };
-                        error_group(ErrorCode::GroupIdNotFound, Some(format!("Group {} {reason}.", id.as_str())))
-                    }
-                },
+            let mut described = match groups.group_for_read(context, GroupKind::Share, id) {
+                Ok(group) => describe_group(context.env.image, &group.share),
+                Err((error, message)) => error_group(error, message),
             };
-            described.authorized_operations = if request.include_authorized_operations && described.error_code == 0 {
-                visible::GROUP_OPERATIONS
-            } else {
-                visible::OPERATIONS_OMITTED
-            };
+            described.authorized_operations =
+                visible::group_operations(request.include_authorized_operations, described.error_code);
             described.with_group_id(id.clone())
         });
         let response = ShareGroupDescribeResponse::default().with_groups(described.collect());

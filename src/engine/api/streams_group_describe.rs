@@ -3,12 +3,12 @@
 
 use crate::api::{GroupApi, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
-use crate::group::GroupCoordinators;
 use crate::group::responses::text;
 use crate::group::streams::handlers::task_ids;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::{StreamsMember, TaskSet};
 use crate::group::streams::topics::configure_topics;
+use crate::group::{GroupCoordinators, GroupKind};
 use crate::io::Ctx;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{
@@ -29,22 +29,12 @@ impl GroupApi for StreamsGroupDescribeRequest {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let described = match groups.shard_for_read(context, id) {
-                _ if id.is_empty() => error_group(ErrorCode::InvalidGroupId, None),
-                Err(error) => error_group(error, None),
-                Ok(shard) => match shard.committed().group(id) {
-                    Some(group) if group.streams.exists() => describe_group(context, &group.streams),
-                    found => {
-                        let is_other = found.is_some() || shard.group(id).is_some();
-                        let reason = if is_other { "is not a streams group" } else { "not found" };
-                        error_group(ErrorCode::GroupIdNotFound, Some(format!("Group {} {reason}.", id.as_str())))
-                    }
-                },
+            let described = match groups.group_for_read(context, GroupKind::Streams, id) {
+                Ok(group) => describe_group(context, &group.streams),
+                Err((error, message)) => error_group(error, message),
             };
-            let authorized_operations = match request.include_authorized_operations && described.error_code == 0 {
-                true => visible::GROUP_OPERATIONS,
-                false => visible::OPERATIONS_OMITTED,
-            };
+            let authorized_operations =
+                visible::group_operations(request.include_authorized_operations, described.error_code);
             DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
         });
         let groups = described.collect();

@@ -13,6 +13,7 @@ pub mod classic;
 pub mod consumer;
 pub mod image;
 pub mod member;
+mod membership;
 pub mod offsets;
 mod outcome;
 mod rebalance;
@@ -58,6 +59,14 @@ pub fn coordinator_of(image: &MetadataImage, group: &str) -> Option<BrokerId> {
     GroupCoordinators::coordinator_of(image, group)
 }
 
+/// The type of a group whose coordinator computes the assignment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum GroupKind {
+    Consumer,
+    Share,
+    Streams,
+}
+
 impl CoordinatorContext<'_> {
     /// The timeouts of a consumer group.
     pub(crate) fn group_timeouts(&self, group: &str) -> GroupTimeouts {
@@ -78,6 +87,32 @@ impl GroupCoordinators {
         let may_be_stale = self.shared.may_be_stale();
         let shard = self.shard(context, group)?;
         if shard.has_caught_up() && !may_be_stale { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
+    }
+
+    /// The committed state of a group of one type, for a description.
+    ///
+    /// # Errors
+    /// The error code, with a message if the group does not exist or has another type.
+    pub(crate) fn group_for_read(
+        &mut self,
+        context: &CoordinatorContext,
+        kind: GroupKind,
+        id: &str,
+    ) -> Result<&image::GroupImage, (ErrorCode, Option<String>)> {
+        let shard = match self.shard_for_read(context, id) {
+            _ if id.is_empty() => return Err((ErrorCode::InvalidGroupId, None)),
+            found => found.map_err(|error| (error, None))?,
+        };
+        let reason = match (shard.committed().group(id), kind) {
+            (Some(group), GroupKind::Consumer) if group.consumer.exists() => return Ok(group),
+            (Some(group), GroupKind::Share) if group.share.exists() => return Ok(group),
+            (Some(group), GroupKind::Streams) if group.streams.exists() => return Ok(group),
+            (None, _) if shard.group(id).is_none() => "not found",
+            (_, GroupKind::Consumer) => "is not a consumer group",
+            (_, GroupKind::Share) => "is not a share group",
+            (_, GroupKind::Streams) => "is not a streams group",
+        };
+        Err((ErrorCode::GroupIdNotFound, Some(format!("Group {id} {reason}."))))
     }
 
     /// Ends a producer's transaction in a partition. The result appears in [`shared_state::SharedGroupState::marker_results`].

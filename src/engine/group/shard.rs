@@ -24,7 +24,7 @@ use crate::group::shared_state::SharedGroupState;
 use crate::group::streams::handlers::StreamsGroup;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsRecord;
-use crate::group::{OFFSETS_TOPIC, offsets, responses};
+use crate::group::{GroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
@@ -598,11 +598,11 @@ impl Coordinator for GroupShard {
     fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(id) = self.due.first_due(cx.now) {
             if self.consumers.contains_key(&id) {
-                self.on_consumers_due(cx, context, &id);
+                self.on_members_due(cx, context, GroupKind::Consumer, &id);
             } else if self.shares.contains_key(&id) {
-                self.on_shares_due(cx, context, &id);
+                self.on_members_due(cx, context, GroupKind::Share, &id);
             } else if self.streams.contains_key(&id) {
-                self.on_streams_due(cx, context, &id);
+                self.on_members_due(cx, context, GroupKind::Streams, &id);
             } else {
                 self.with_group(cx, context, &id, |group, env, out| group.on_due(env, out));
             }

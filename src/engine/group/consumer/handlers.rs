@@ -10,13 +10,13 @@ use crate::group::consumer::timers::{GroupTimers, MemberTimer};
 use crate::group::consumer::update::{ConsumerGroupUpdate, GroupEnv, GroupError};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinParams;
+use crate::group::membership::GroupProgress;
 use crate::group::record::GroupRecord;
 use crate::group::responses::{self, JoinResult, join_error_response, text};
 use crate::group::session::SyncParams;
 use crate::group::shard::GroupShard;
-use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
 use crate::io::{Ctx, RequestToken};
-use crate::observe::GroupEvent;
 use crate::time::Instant;
 use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
@@ -25,8 +25,13 @@ use kafkarium_protocol::error::ErrorCode;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
-const RETRY_MS: u64 = 500;
+fn progress(image: &ConsumerGroupImage) -> GroupProgress {
+    GroupProgress {
+        epoch: image.epoch(),
+        is_stable: image.state() == ConsumerGroupState::Stable,
+        members: image.members().len(),
+    }
+}
 
 impl GroupShard {
     /// A consumer group with all appended changes.
@@ -101,7 +106,7 @@ impl GroupShard {
         if !self.consumers.contains_key(id) {
             self.replace_classic_group(&mut update, id, heartbeat)?;
         }
-        let before = (update.image().epoch(), update.image().state());
+        let before = progress(update.image());
         let has_waited = self.consumers.get(id).is_some_and(|group| group.is_acquiring(&heartbeat.member));
         let result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
         let cause = match (is_new, has_new_topics) {
@@ -109,23 +114,16 @@ impl GroupShard {
             (false, false) => format!("{} subscribes to something else", heartbeat.member),
             (false, true) => "subscriptions or topics have changed".to_owned(),
         };
-        let after = (update.image().epoch(), update.image().state(), update.image().size());
-        let mut outcome = GroupOutcome {
-            records: update.into_records(),
-            follow_ups: vec![GroupFollowUp::Respond {
-                token,
-                response: heartbeat_response(context, id, heartbeat, &result).into(),
-            }],
-            waits_for_earlier: true,
-            ..GroupOutcome::default()
-        };
-        push_state_events(&mut outcome, id, before, after, &cause);
+        let after = progress(update.image());
+        let response = heartbeat_response(context, id, heartbeat, &result);
+        let mut outcome = GroupOutcome::with_response(update.into_records(), token, response);
+        outcome.events = after.events_since(before, id, &cause);
         if let Some(waiting) = self.groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
             // The group becomes a consumer group: classic members with waiting requests have to rejoin.
             waiting.fail_waiting_requests(ErrorCode::RebalanceInProgress, &mut outcome);
         }
         self.apply_outcome(cx, context, outcome);
-        self.record_epoch_change(cx, context, id, (before.0, after.0), cause, Some(heartbeat));
+        self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, Some(heartbeat));
         self.reset_member_timers(cx, context, id, heartbeat, &result);
         Ok(())
     }
@@ -221,7 +219,7 @@ impl GroupShard {
     }
 
     /// Removes members. The group becomes a classic one if only classic members are left.
-    fn remove_members(
+    pub(in crate::group) fn remove_members(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -231,7 +229,7 @@ impl GroupShard {
         follow_ups: Vec<GroupFollowUp>,
     ) {
         let mut update = self.consumer_update(cx, context, id);
-        let before = (update.image().epoch(), update.image().state());
+        let before = progress(update.image());
         if migration::may_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade(id, update, members);
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
@@ -240,18 +238,11 @@ impl GroupShard {
             return;
         }
         heartbeat::fence_members(&mut update, members);
-        let now = (update.image().epoch(), update.image().state(), update.image().size());
-        let mut outcome = GroupOutcome { records: update.into_records(), follow_ups, ..GroupOutcome::default() };
-        push_state_events(&mut outcome, id, before, now, cause);
-        self.apply_outcome(cx, context, outcome);
-        self.record_epoch_change(cx, context, id, (before.0, now.0), cause.to_owned(), None);
-        let image = self.appended.group(id).map(|group| &group.consumer);
-        let is_in = |member: &Arc<str>| image.is_some_and(|image| image.member(member).is_some());
-        let removed: Vec<&Arc<str>> = members.iter().filter(|member| !is_in(member)).collect();
-        if let Some(group) = self.consumers.get_mut(id) {
-            removed.into_iter().for_each(|member| group.remove_member(member));
-        }
-        self.reschedule(id);
+        let after = progress(update.image());
+        let (records, events) = (update.into_records(), after.events_since(before, id, cause));
+        self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
+        self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause.to_owned(), None);
+        self.clear_member_timers(GroupKind::Consumer, id, members);
     }
 
     /// Notes that the topics were checked and the group epoch changed. If the records could not be written, the next
@@ -276,22 +267,6 @@ impl GroupShard {
         }
     }
 
-    /// Handles expired timers of a consumer group's members.
-    pub(in crate::group) fn on_consumers_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
-        while let Some((member, timer)) = self.consumers.get_mut(id).and_then(|group| group.take_due(cx.now)) {
-            if self.consumer_group(id).is_none_or(|image| image.member(&member).is_none()) {
-                continue;
-            }
-            let cause = format!("{member} {}", timer.cause());
-            self.remove_members(cx, context, id, &[Arc::clone(&member)], &cause, Vec::new());
-            let is_still_in = self.consumer_group(id).is_some_and(|image| image.member(&member).is_some());
-            if let Some(group) = self.consumers.get_mut(id).filter(|_| is_still_in) {
-                group.set(&member, timer, cx.now.plus_millis(RETRY_MS));
-            }
-        }
-        self.reschedule(id);
-    }
-
     /// Handles a JoinGroup to a consumer group with members.
     pub(in crate::group) fn on_classic_join(
         &mut self,
@@ -302,7 +277,7 @@ impl GroupShard {
     ) {
         let has_new_topics = self.has_new_topics(context, id);
         let mut update = self.consumer_update(cx, context, id);
-        let before = (update.image().epoch(), update.image().state());
+        let before = progress(update.image());
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
         let joined = classic::check_join(update.image(), join, context.env.config)
@@ -333,17 +308,11 @@ impl GroupShard {
             self.with_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
         }
-        let follow_ups = (update.image().epoch(), update.image().state(), update.image().size());
+        let after = progress(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
-        let mut outcome = GroupOutcome {
-            records: update.into_records(),
-            follow_ups: vec![GroupFollowUp::Respond { token: join.request.token, response: response.into() }],
-            waits_for_earlier: true,
-            ..GroupOutcome::default()
-        };
-        push_state_events(&mut outcome, id, before, follow_ups, &cause);
-        self.apply_outcome(cx, context, outcome);
-        self.record_epoch_change(cx, context, id, (before.0, follow_ups.0), cause, None);
+        let outcome = GroupOutcome::with_response(update.into_records(), join.request.token, response);
+        self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
+        self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
             group.clear(member, MemberTimer::Join);
             group.clear(member, MemberTimer::Revocation);
@@ -388,12 +357,7 @@ impl GroupShard {
             group.set(&sync.member, MemberTimer::Session, session);
         }
         self.reschedule(id);
-        let follow_ups = vec![GroupFollowUp::Respond { token: sync.request.token, response: response.into() }];
-        self.apply_outcome(
-            cx,
-            context,
-            GroupOutcome { follow_ups, waits_for_earlier: true, ..GroupOutcome::default() },
-        );
+        self.apply_outcome(cx, context, GroupOutcome::with_response(Vec::new(), sync.request.token, response));
         Ok(())
     }
 
@@ -470,33 +434,6 @@ impl GroupShard {
 
 fn non_negative_ms(milliseconds: i32) -> u64 {
     u64::try_from(milliseconds).unwrap_or(0)
-}
-
-/// Adds events for a change of epoch and state.
-fn push_state_events(
-    outcome: &mut GroupOutcome,
-    id: &Arc<str>,
-    before: (i32, ConsumerGroupState),
-    (epoch, state, members): (i32, ConsumerGroupState, usize),
-    cause: &str,
-) {
-    let group = id.to_string();
-    if epoch > before.0 {
-        outcome.events.push(GroupEvent::Rebalancing {
-            group: group.clone(),
-            generation: before.0,
-            cause: cause.to_owned(),
-        });
-    }
-    match state {
-        ConsumerGroupState::Stable if (epoch, state) != before => {
-            outcome.events.push(GroupEvent::Stable { group, generation: epoch, members });
-        }
-        ConsumerGroupState::Empty if state != before.1 => {
-            outcome.events.push(GroupEvent::Empty { group, generation: epoch });
-        }
-        _ => {}
-    }
 }
 
 fn heartbeat_response(

@@ -205,10 +205,7 @@ impl ConsumerRecord {
         key: &mut FieldReader,
         value: Option<&[u8]>,
     ) -> Result<ConsumerRecord, MalformedRecordError> {
-        let mut value = match value {
-            Some(bytes) => Some(FieldReader::for_value(bytes, 0)?.1),
-            None => None,
-        };
+        let mut value = value.map(|bytes| FieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => ConsumerRecord::Epoch(from.map(read_epoch).transpose()?),

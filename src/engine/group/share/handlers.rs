@@ -7,22 +7,19 @@ use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::Partitions;
 use crate::group::consumer::timers::{GroupTimers, MemberTimer};
 use crate::group::consumer::update::GroupError;
+use crate::group::membership::GroupProgress;
 use crate::group::responses::text;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
-use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
 use crate::io::{Ctx, RequestToken};
-use crate::observe::GroupEvent;
 use crate::share::settings::share_group_config;
 use crate::time::Instant;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
-
-/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
-const RETRY_MS: u64 = 500;
 
 /// The part of a share group's state that is not in its records.
 #[derive(Debug, Clone, Default)]
@@ -42,6 +39,10 @@ impl ShareGroup {
         }
         group
     }
+}
+
+fn progress(image: &ShareGroupImage) -> GroupProgress {
+    GroupProgress { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
 }
 
 impl GroupShard {
@@ -101,10 +102,10 @@ impl GroupShard {
                 update.delete_classic_group();
             }
         }
-        let (before, is_new) = (update.image().epoch(), update.image().member(&heartbeat.member).is_none());
+        let (before, is_new) = (progress(update.image()), update.image().member(&heartbeat.member).is_none());
         let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
         let missing = if self.is_initializing_states(id) { Vec::new() } else { update.start_missing_states() };
-        let epoch = update.image().epoch();
+        let after = progress(update.image());
         let cause = match is_new {
             true => format!("{} joined", heartbeat.member),
             false => "subscriptions or partitions have changed".to_owned(),
@@ -115,18 +116,11 @@ impl GroupShard {
             .with_member_epoch(current.epoch)
             .with_heartbeat_interval_ms(heartbeat_ms)
             .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
-        let members = update.image().members().len();
-        let outcome = GroupOutcome {
-            records: update.into_records(),
-            follow_ups: vec![GroupFollowUp::Respond { token, response: response.into() }],
-            waits_for_earlier: true,
-            events: epoch_change_events(id, (before, epoch), members, &cause),
-            ..GroupOutcome::default()
-        };
-        self.apply_outcome(cx, context, outcome);
-        self.record_share_rebalance(cx, id, (before, epoch), cause);
+        let outcome = GroupOutcome::with_response(update.into_records(), token, response);
+        self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
+        self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
         self.initialize_states(cx, context, id, missing);
-        let is_in = self.share_group(id).is_some_and(|image| image.member(&heartbeat.member).is_some());
+        let is_in = self.has_member(GroupKind::Share, id, &heartbeat.member);
         if let Some(group) = self.shares.get_mut(id).filter(|_| is_in) {
             group.timers.set(&heartbeat.member, MemberTimer::Session, cx.now.plus_millis(settings.session_timeout_ms));
         }
@@ -166,37 +160,27 @@ impl GroupShard {
             .with_member_epoch(LEAVE_EPOCH);
         let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
-        self.remove_share_members(cx, context, id, &[Arc::clone(&heartbeat.member)], cause, follow_ups);
+        self.remove_share_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
         Ok(())
     }
 
-    fn remove_share_members(
+    pub(in crate::group) fn remove_share_members(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
         members: &[Arc<str>],
-        cause: String,
+        cause: &str,
         follow_ups: Vec<GroupFollowUp>,
     ) {
         let mut update = self.share_update(context, id);
-        let before = update.image().epoch();
+        let before = progress(update.image());
         update.remove_members(members);
-        let (epoch, left) = (update.image().epoch(), update.image().members().len());
-        let events = epoch_change_events(id, (before, epoch), left, &cause);
-        self.apply_outcome(
-            cx,
-            context,
-            GroupOutcome { records: update.into_records(), follow_ups, events, ..GroupOutcome::default() },
-        );
-        self.record_share_rebalance(cx, id, (before, epoch), cause);
-        let image = self.appended.group(id).map(|group| &group.share);
-        let is_out = |member: &&Arc<str>| image.is_none_or(|image| image.member(member).is_none());
-        let removed: Vec<&Arc<str>> = members.iter().filter(is_out).collect();
-        if let Some(group) = self.shares.get_mut(id) {
-            removed.into_iter().for_each(|member| group.timers.remove_member(member));
-        }
-        self.reschedule(id);
+        let after = progress(update.image());
+        let (records, events) = (update.into_records(), after.events_since(before, id, cause));
+        self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
+        self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause.to_owned());
+        self.clear_member_timers(GroupKind::Share, id, members);
     }
 
     fn record_share_rebalance(&mut self, cx: &Ctx, id: &str, (before, after): (i32, i32), cause: String) {
@@ -205,36 +189,6 @@ impl GroupShard {
             group.timers.record_rebalance(Rebalance { at: cx.now, generation: before, cause });
         }
     }
-
-    /// Handles expired timers of a share group's members.
-    pub(in crate::group) fn on_shares_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
-        while let Some((member, timer)) = self.shares.get_mut(id).and_then(|group| group.timers.take_due(cx.now)) {
-            if self.share_group(id).is_none_or(|image| image.member(&member).is_none()) {
-                continue;
-            }
-            let cause = format!("{member} {}", timer.cause());
-            self.remove_share_members(cx, context, id, &[Arc::clone(&member)], cause, Vec::new());
-            let is_still_in = self.share_group(id).is_some_and(|image| image.member(&member).is_some());
-            if let Some(group) = self.shares.get_mut(id).filter(|_| is_still_in) {
-                group.timers.set(&member, timer, cx.now.plus_millis(RETRY_MS));
-            }
-        }
-        self.reschedule(id);
-    }
-}
-
-/// The events for a change of the group epoch.
-fn epoch_change_events(id: &Arc<str>, (before, epoch): (i32, i32), members: usize, cause: &str) -> Vec<GroupEvent> {
-    if epoch == before {
-        return Vec::new();
-    }
-    let group = id.to_string();
-    let begins = GroupEvent::Rebalancing { group: group.clone(), generation: before, cause: cause.to_owned() };
-    let ends = match members {
-        0 => GroupEvent::Empty { group, generation: epoch },
-        _ => GroupEvent::Stable { group, generation: epoch, members },
-    };
-    vec![begins, ends]
 }
 
 fn assignment_to_wire(partitions: &Partitions) -> Assignment {

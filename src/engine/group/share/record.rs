@@ -147,10 +147,7 @@ impl ShareGroupRecord {
         key: &mut FieldReader,
         value: Option<&[u8]>,
     ) -> Result<ShareGroupRecord, MalformedRecordError> {
-        let mut value = match value {
-            Some(bytes) => Some(FieldReader::for_value(bytes, 0)?.1),
-            None => None,
-        };
+        let mut value = value.map(|bytes| FieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         let record = match kind {
             MEMBER_KEY => ShareGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),

@@ -7,6 +7,7 @@ use crate::group::classic::GroupState;
 use crate::group::consumer::record::MemberState;
 use crate::group::consumer::timers::{GroupTimers, MemberTimer};
 use crate::group::consumer::update::{GroupEnv, GroupError};
+use crate::group::membership::GroupProgress;
 use crate::group::record::GroupRecord;
 use crate::group::responses::text;
 use crate::group::shard::GroupShard;
@@ -14,9 +15,8 @@ use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::record::{StreamsMember, StreamsRecord, TaskSet, Tasks};
 use crate::group::streams::topics::ConfiguredTopology;
 use crate::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
-use crate::group::{GroupFollowUp, GroupOutcome};
+use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
 use crate::io::{Ctx, RequestToken};
-use crate::observe::GroupEvent;
 use crate::time::Instant;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafkarium_protocol::error::ErrorCode;
@@ -28,8 +28,6 @@ use std::sync::Arc;
 
 /// The epoch of a member that leaves.
 pub const LEAVE_EPOCH: i32 = -1;
-/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
-const RETRY_MS: u64 = 500;
 /// The statuses that are not about topics (`StreamsGroupHeartbeatResponse.Status`).
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
@@ -73,6 +71,14 @@ impl StreamsGroup {
 
 fn rebalance_timeout_ms(member: &StreamsMember) -> u64 {
     u64::try_from(member.rebalance_timeout_ms).unwrap_or(0)
+}
+
+fn progress(image: &StreamsGroupImage) -> GroupProgress {
+    GroupProgress {
+        epoch: image.epoch(),
+        is_stable: image.state() == StreamsGroupState::Stable,
+        members: image.members().len(),
+    }
 }
 
 impl GroupShard {
@@ -174,20 +180,15 @@ impl GroupShard {
         if initial_delay_until.is_some() {
             update.delay_assignment();
         }
-        let before = (update.image().epoch(), update.image().state());
+        let before = progress(update.image());
         let result = update.handle_heartbeat(heartbeat, known)?;
-        let after = (update.image().epoch(), update.image().state(), update.image().members().len());
+        let after = progress(update.image());
         let settings = settings(context, id);
         let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
-        let mut outcome = GroupOutcome {
-            records: update.into_records(),
-            follow_ups: vec![GroupFollowUp::Respond { token, response: response.into() }],
-            waits_for_earlier: true,
-            ..GroupOutcome::default()
-        };
-        push_state_events(&mut outcome, id, before, after, &format!("{} showed itself", heartbeat.member));
-        self.apply_outcome(cx, context, outcome);
-        let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.0);
+        let outcome = GroupOutcome::with_response(update.into_records(), token, response);
+        let events = after.events_since(before, id, &format!("{} showed itself", heartbeat.member));
+        self.apply_outcome(cx, context, GroupOutcome { events, ..outcome });
+        let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
         let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
         let revocation = self
             .streams_group(id)
@@ -282,61 +283,32 @@ impl GroupShard {
         let member_id = text(&heartbeat.member);
         let response = StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
         let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
-        self.remove_streams_member(
-            cx,
-            context,
-            id,
-            &heartbeat.member,
-            &format!("{} left", heartbeat.member),
-            follow_ups,
-        );
+        let cause = format!("{} left", heartbeat.member);
+        self.remove_streams_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
         Ok(())
     }
 
-    fn remove_streams_member(
+    pub(in crate::group) fn remove_streams_members(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
-        member: &Arc<str>,
+        members: &[Arc<str>],
         cause: &str,
         follow_ups: Vec<GroupFollowUp>,
     ) {
         let mut update = self.streams_update(cx, context, id);
-        let before = (update.image().epoch(), update.image().state());
-        update.remove_members(&[Arc::clone(member)]);
-        let now = (update.image().epoch(), update.image().state(), update.image().members().len());
-        let mut outcome = GroupOutcome { records: update.into_records(), follow_ups, ..GroupOutcome::default() };
-        push_state_events(&mut outcome, id, before, now, cause);
-        self.apply_outcome(cx, context, outcome);
-        let is_in = self.streams_group(id).is_some_and(|image| image.member(member).is_some());
-        if let Some(group) = self.streams.get_mut(id).filter(|_| !is_in) {
-            group.timers.remove_member(member);
-            if now.2 == 0 {
-                // A shutdown request ends with its group.
-                group.shut_down_by = None;
-            }
+        let before = progress(update.image());
+        update.remove_members(members);
+        let after = progress(update.image());
+        let (records, events) = (update.into_records(), after.events_since(before, id, cause));
+        self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
+        let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
+        if let Some(group) = self.streams.get_mut(id).filter(|_| is_empty) {
+            // A shutdown request ends with its group.
+            group.shut_down_by = None;
         }
-        self.reschedule(id);
-    }
-
-    /// Handles expired timers of a Streams group's members.
-    pub(in crate::group) fn on_streams_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, id: &Arc<str>) {
-        while let Some((member, timer)) = self.streams.get_mut(id).and_then(|group| group.timers.take_due(cx.now)) {
-            let is_in =
-                |shard: &GroupShard| shard.streams_group(id).is_some_and(|image| image.member(&member).is_some());
-            if !is_in(self) {
-                continue;
-            }
-            let cause = format!("{member} {}", timer.cause());
-            self.remove_streams_member(cx, context, id, &member, &cause, Vec::new());
-            if is_in(self)
-                && let Some(group) = self.streams.get_mut(id)
-            {
-                group.timers.set(&member, timer, cx.now.plus_millis(RETRY_MS));
-            }
-        }
-        self.reschedule(id);
+        self.clear_member_timers(GroupKind::Streams, id, members);
     }
 
     /// The tombstones of an empty Streams group that another group replaces.
@@ -401,30 +373,6 @@ fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<En
         })
     };
     image.members().filter_map(endpoint).collect()
-}
-
-/// Adds events for a change of epoch and state.
-fn push_state_events(
-    outcome: &mut GroupOutcome,
-    id: &Arc<str>,
-    before: (i32, StreamsGroupState),
-    (epoch, state, members): (i32, StreamsGroupState, usize),
-    cause: &str,
-) {
-    let group = id.to_string();
-    if epoch > before.0 {
-        let (group, cause) = (group.clone(), cause.to_owned());
-        outcome.events.push(GroupEvent::Rebalancing { group, generation: before.0, cause });
-    }
-    match state {
-        StreamsGroupState::Stable if (epoch, state) != before => {
-            outcome.events.push(GroupEvent::Stable { group, generation: epoch, members });
-        }
-        StreamsGroupState::Empty if state != before.1 => {
-            outcome.events.push(GroupEvent::Empty { group, generation: epoch });
-        }
-        _ => {}
-    }
 }
 
 /// The response to a rejected heartbeat.

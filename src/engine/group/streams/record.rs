@@ -189,10 +189,7 @@ impl StreamsRecord {
             };
             return Ok(StreamsRecord::Topology(value.map(read).transpose()?));
         }
-        let mut value = match value {
-            Some(bytes) => Some(FieldReader::for_value(bytes, 0)?.1),
-            None => None,
-        };
+        let mut value = value.map(|bytes| FieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => StreamsRecord::Epoch(from.map(read_epoch).transpose()?),

@@ -1,0 +1,110 @@
+//! What the loops of consumer, share and Streams groups share: the events of a change, the timers of members, and the
+//! removal of members whose timers expire.
+
+use crate::coordinator::{CoordinatorContext, DeferredResponse};
+use crate::group::consumer::timers::GroupTimers;
+use crate::group::record::GroupRecord;
+use crate::group::shard::GroupShard;
+use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
+use crate::io::{Ctx, RequestToken};
+use crate::observe::GroupEvent;
+use std::sync::Arc;
+
+/// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
+const RETRY_MS: u64 = 500;
+
+/// The part of a group's state whose changes are events.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct GroupProgress {
+    pub epoch: i32,
+    /// It has members, and all have their target assignment.
+    pub is_stable: bool,
+    pub members: usize,
+}
+
+impl GroupProgress {
+    /// The events for a change of epoch and state.
+    pub fn events_since(self, before: GroupProgress, id: &str, cause: &str) -> Vec<GroupEvent> {
+        let GroupProgress { epoch, is_stable, members } = self;
+        let (mut events, group) = (Vec::new(), || id.to_owned());
+        if epoch > before.epoch {
+            events.push(GroupEvent::Rebalancing { group: group(), generation: before.epoch, cause: cause.to_owned() });
+        }
+        if is_stable && (epoch != before.epoch || !before.is_stable) {
+            events.push(GroupEvent::Stable { group: group(), generation: epoch, members });
+        } else if members == 0 && before.members > 0 {
+            events.push(GroupEvent::Empty { group: group(), generation: epoch });
+        }
+        events
+    }
+}
+
+impl GroupOutcome {
+    /// Appends records, and responds when they and all earlier ones are committed.
+    pub(super) fn with_response(
+        records: Vec<GroupRecord>,
+        token: RequestToken,
+        response: impl Into<DeferredResponse>,
+    ) -> GroupOutcome {
+        let follow_ups = vec![GroupFollowUp::Respond { token, response: response.into() }];
+        GroupOutcome { records, follow_ups, waits_for_earlier: true, ..GroupOutcome::default() }
+    }
+}
+
+impl GroupShard {
+    fn timers_mut(&mut self, kind: GroupKind, id: &str) -> Option<&mut GroupTimers> {
+        match kind {
+            GroupKind::Consumer => self.consumers.get_mut(id),
+            GroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
+            GroupKind::Streams => self.streams.get_mut(id).map(|group| &mut group.timers),
+        }
+    }
+
+    /// Whether a member is in a group with all appended changes.
+    pub(super) fn has_member(&self, kind: GroupKind, id: &str, member: &str) -> bool {
+        match kind {
+            GroupKind::Consumer => self.consumer_group(id).is_some_and(|image| image.member(member).is_some()),
+            GroupKind::Share => self.share_group(id).is_some_and(|image| image.member(member).is_some()),
+            GroupKind::Streams => self.streams_group(id).is_some_and(|image| image.member(member).is_some()),
+        }
+    }
+
+    /// Cancels the timers of those members whose tombstones were written.
+    pub(super) fn clear_member_timers(&mut self, kind: GroupKind, id: &Arc<str>, members: &[Arc<str>]) {
+        for member in members {
+            if !self.has_member(kind, id, member)
+                && let Some(timers) = self.timers_mut(kind, id)
+            {
+                timers.remove_member(member);
+            }
+        }
+        self.reschedule(id);
+    }
+
+    /// Handles expired timers of a group's members.
+    pub(super) fn on_members_due(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        kind: GroupKind,
+        id: &Arc<str>,
+    ) {
+        while let Some((member, timer)) = self.timers_mut(kind, id).and_then(|timers| timers.take_due(cx.now)) {
+            if !self.has_member(kind, id, &member) {
+                continue;
+            }
+            let remove = match kind {
+                GroupKind::Consumer => GroupShard::remove_members,
+                GroupKind::Share => GroupShard::remove_share_members,
+                GroupKind::Streams => GroupShard::remove_streams_members,
+            };
+            remove(self, cx, context, id, &[Arc::clone(&member)], &format!("{member} {}", timer.cause()), Vec::new());
+            if self.has_member(kind, id, &member)
+                && let Some(timers) = self.timers_mut(kind, id)
+            {
+                timers.set(&member, timer, cx.now.plus_millis(RETRY_MS));
+            }
+        }
+        self.reschedule(id);
+    }
+}
