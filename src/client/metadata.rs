@@ -1,4 +1,6 @@
 //! A client's metadata: brokers and partition leaders. It is refreshed when an error shows that it is outdated.
+//!
+//! The hash of keys (murmur2) is here too. It is no dependency, because a key has to keep its partition for years.
 
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{MetadataRequest, TopicName};

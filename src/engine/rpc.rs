@@ -37,8 +37,6 @@ pub struct InFlightRpc {
     /// The receiver.
     pub to: BrokerId,
     pub purpose: RpcPurpose,
-    /// When it was sent.
-    pub sent_at: Instant,
     /// When it times out.
     pub deadline: Instant,
 }
@@ -87,7 +85,7 @@ impl Rpc {
         self.last_id += 1;
         let id = self.last_id;
         let deadline = cx.now.plus_millis(timeout_ms);
-        self.in_flight.insert(id, InFlightRpc { id, to, purpose, sent_at: cx.now, deadline });
+        self.in_flight.insert(id, InFlightRpc { id, to, purpose, deadline });
         self.deadlines.insert((deadline, id));
         cx.send(to, PeerMessage { correlation_id: id, cause: None, body: PeerBody::Request(request) });
         id

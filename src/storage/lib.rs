@@ -93,8 +93,6 @@ pub struct StoreOptions {
     pub flush_interval: Duration,
     /// The time within which a busy broker flushes or syncs a write.
     pub busy_interval: Duration,
-    /// Bytes of batches a store in memory may hold.
-    pub memory_limit_bytes: Option<u64>,
 }
 
 impl Default for StoreOptions {
@@ -114,7 +112,6 @@ impl Default for StoreOptions {
             flood_bytes: 16 * MIB,
             flush_interval: Duration::from_secs(1),
             busy_interval: Duration::from_secs(10),
-            memory_limit_bytes: None,
         }
     }
 }

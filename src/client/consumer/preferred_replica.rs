@@ -50,9 +50,4 @@ impl Consumer {
             position.preferred_replica = position.preferred_replica.filter(|nearest| nearest.broker != broker);
         }
     }
-
-    /// The replicas that are read instead of their leaders, by partition.
-    pub fn preferred_replicas(&self) -> impl Iterator<Item = (&TopicPartition, BrokerId)> {
-        self.positions.iter().filter_map(|(partition, position)| Some((partition, position.preferred_replica?.broker)))
-    }
 }

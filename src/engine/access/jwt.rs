@@ -6,6 +6,8 @@
 //! Deviation: a key's `alg` always has to match (RFC 8725, 3.1). Kafka compares it only to choose among several keys.
 //!
 //! Not here: the source of the keys, which the host reads.
+//!
+//! The cryptography is ring's. No JWT crate is used, because they read the clock, which the engine must not.
 
 use crate::access::failure::{LoginError, LoginFailure};
 use crate::access::oauthbearer::{Jwt, TokenIdentity, base64url};
