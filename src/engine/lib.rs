@@ -5,6 +5,10 @@
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
+#[cfg(test)]
+#[macro_use]
+mod test_cluster;
+
 pub mod access;
 pub mod active_controller;
 pub mod api;
@@ -29,8 +33,6 @@ pub mod replica;
 pub mod rpc;
 pub mod share;
 pub mod telemetry;
-#[cfg(test)]
-mod test_cluster;
 #[cfg(test)]
 pub mod testing;
 pub mod time;

@@ -15,9 +15,9 @@ use crate::rpc::{Rpc, RpcResult};
 use crate::testing::{Harness, MemoryStore, START_WALL_MS};
 use crate::time::{Instant, WallTime};
 use kafka_protocol::messages as m;
-use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, LogId};
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::peer::{PeerBody, PeerMessage, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use uuid::Uuid;
@@ -28,8 +28,14 @@ pub const TOPIC: &str = "orders";
 /// The correlation id of [`TestCluster::request_as_peer`]. No [`Rpc`] uses it.
 const TEST_CORRELATION_ID: u64 = 0;
 
-pub fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
+/// Sends a request with the area's `request`, to the broker after `=>` if it has several, and returns the response as the type of its API.
+macro_rules! call {
+    ($cluster:expr $(=> $to:expr)?, $api:ident, $version:expr, $request:expr) => {
+        match $cluster.request($($to,)? $version, kafkarium_protocol::codec::Request::$api($request)) {
+            kafkarium_protocol::codec::Response::$api(response) => response,
+            other => panic!("{other:?}"),
+        }
+    };
 }
 
 /// The code under test, and the state that the tests of one area add to the cluster.

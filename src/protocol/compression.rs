@@ -4,7 +4,6 @@
 //! Invariant: decompression holds [`MAX_DECOMPRESSED_BYTES`] of output at most, and never allocates a claimed size before
 //! it is checked. Code that only inspects compressed data ([`Compression::with_decompressed`]) reuses the same buffer.
 
-use crate::records::RecordError;
 use bytes::Bytes;
 use lz4_flex::frame::{BlockMode, FrameDecoder, FrameEncoder, FrameInfo};
 use std::cell::Cell;
@@ -15,6 +14,27 @@ use std::io::{self, Read, Write};
 pub const MAX_DECOMPRESSED_BYTES: usize = 128 * 1024 * 1024;
 /// The largest window of zstd, as a power of two: 128 MiB, the default limit of its own tools.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
+
+/// Why a batch's body cannot be read or written.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RecordError {
+    /// A codec that does not exist.
+    #[error("compression codec {0} does not exist")]
+    UnknownCompression(i16),
+    /// The codec failed.
+    #[error("compression: {0}")]
+    Compression(String),
+    /// It decompresses to more than this many bytes.
+    #[error("the batch unpacks to more than {0} bytes")]
+    TooLarge(usize),
+    /// The bytes end within a record, or a length is impossible.
+    #[error("a record is cut short or has an impossible length")]
+    Malformed,
+    /// This many bytes are left after the last record.
+    #[error("{0} bytes lie behind the last record")]
+    TrailingBytes(usize),
+}
+
 /// The start of Xerial's snappy format, which Kafka's Java client writes. Then follow a version, from 1 on, and the
 /// lowest compatible version, four bytes each.
 const XERIAL_MAGIC: &[u8; 8] = b"\x82SNAPPY\x00";

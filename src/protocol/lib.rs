@@ -6,6 +6,7 @@
 //! off the hot path. [`peer`] has the messages between brokers of one process, which are never encoded. [`field_tree`] formats a frame for people.
 //! [`topic_ids`] and [`newer_versions`] have versions that `kafka-protocol` does not support. [`sasl`] has what both sides of a login compute,
 //! [`throttle`] where a response says how long to wait. [`telemetry`] reads what clients measure, and [`varint`] numbers of variable length.
+//! [`topic_names`] has the rules for the names of topics.
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
@@ -29,6 +30,7 @@ pub mod share_state;
 pub mod telemetry;
 pub mod throttle;
 pub mod topic_ids;
+pub mod topic_names;
 pub mod varint;
 pub mod versions;
 pub mod walk;

@@ -14,12 +14,10 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
 use crate::faults::StoreShared;
-use crate::files;
 use crate::full_segment::{FullSegment, PendingFlush, SegmentWrites, op_bytes};
 use crate::journal::{RecordEncoder, Segment, SegmentFile};
 use crate::load_meter::{LOAD_WINDOW, LoadLevel, LoadMeter};
-use crate::tail::OpNumber;
-use crate::{StoreOptions, lock_unpoisoned};
+use crate::{OpNumber, StoreOptions, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::{HashMap, VecDeque};

@@ -14,9 +14,11 @@ use crate::overlay::LogPiece;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
-use crate::tail::{CachedLog, OpNumber, SpilledBatch, StoreCache, batch_bytes, collect_within, visit_headers};
-use crate::{CrashKind, DiskControl, Durability, StoreError, StoreListener, StoreOptions};
-use crate::{lock_unpoisoned, panic_message};
+use crate::tail::{CachedLog, SpilledBatch, StoreCache, collect_within, visit_headers};
+use crate::{
+    CrashKind, DiskControl, Durability, OpNumber, StoreError, StoreListener, StoreOptions, batch_bytes,
+    lock_unpoisoned, panic_message,
+};
 use bytes::Bytes;
 use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};

@@ -6,18 +6,16 @@
 //!
 //! Not here: the broker's reaction to a failed store.
 
-use crate::dirs;
 use crate::files::DataFile;
+use crate::flush::LogRow;
 use crate::journal::{Segment, SegmentHead, SegmentReplay, WriteLocations};
-use crate::lock_unpoisoned;
-use crate::recovery::DATABASE_FILE;
-use crate::redb::{LogDatabase, LogRow};
+use crate::recovery::{DATABASE_FILE, segment_paths};
+use crate::redb::LogDatabase;
 use crate::start_offsets::StartOffsets;
-use crate::tail::OpNumber;
-use crate::{StoreError, StoreEvent, StoreListener, StoreOptions};
+use crate::{OpNumber, StoreError, StoreEvent, StoreListener, StoreOptions, dirs, lock_unpoisoned};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -250,17 +248,4 @@ pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
 fn read_segment(path: &Path) -> io::Result<Option<SegmentReplay>> {
     let replay = SegmentReplay::read(path).map_err(io::Error::other)?;
     Ok(replay.filter(|replay| !replay.records.is_empty()))
-}
-
-/// The journal's files.
-pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut paths = Vec::new();
-    for entry in std::fs::read_dir(directory)? {
-        let entry = entry?;
-        if entry.file_name().to_string_lossy().starts_with("journal-") {
-            paths.push(entry.path());
-        }
-    }
-    paths.sort_unstable();
-    Ok(paths)
 }

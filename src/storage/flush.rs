@@ -6,15 +6,49 @@
 //!
 //! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
 
-use crate::redb::LogRow;
-use crate::tail::{LogBounds, OpNumber, Truncation, meta_prefix};
-use bytes::Bytes;
+use crate::OpNumber;
+use crate::tail::{LogBounds, Truncation, meta_prefix};
+use bytes::{Buf, BufMut, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
-use kafkarium_protocol::ids::{LogId, PartitionId};
+use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Range;
+
+/// What the database knows of a log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogRow {
+    pub partition: PartitionId,
+    /// The topic's name.
+    pub topic: String,
+    /// The log's offsets.
+    pub extent: LogBounds,
+    /// Where the stream ends.
+    pub end_position: u64,
+}
+
+impl LogRow {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let mut to = Vec::with_capacity(64 + self.topic.len());
+        to.put_slice(self.partition.topic.0.as_bytes());
+        to.put_i32_le(self.partition.partition);
+        to.put_i64_le(self.extent.start);
+        to.put_i64_le(self.extent.end);
+        to.put_u64_le(self.end_position);
+        to.put_slice(self.topic.as_bytes());
+        to
+    }
+
+    pub(crate) fn decode(mut from: &[u8]) -> Option<LogRow> {
+        let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
+        from.advance(16);
+        let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
+        let extent = LogBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
+        let end_position = from.try_get_u64_le().ok()?;
+        Some(LogRow { partition, topic: String::from_utf8(from.to_vec()).ok()?, extent, end_position })
+    }
+}
 
 /// Everything a flush changes.
 #[derive(Debug, Default)]

@@ -6,7 +6,7 @@
 
 use crate::journal::{Segment, SegmentReplay};
 use crate::start_offsets::{SegmentSummary, StartOffsets, SyncedStarts};
-use crate::tail::{OpNumber, batch_bytes};
+use crate::{OpNumber, batch_bytes};
 use kafkarium_engine::io::StorageOp;
 use std::io;
 use std::path::PathBuf;

@@ -51,16 +51,35 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
-/// When a write counts as persisted.
+/// The number of a write in a broker's store, from 1: what journal, flush and memory agree on.
+type OpNumber = u64;
+
+/// A batch's size as counted everywhere in the store.
+fn batch_bytes(batch: &Batch) -> u64 {
+    u64::try_from(batch.size()).expect("a size fits 64 bits")
+}
+
+/// When a record counts as written, on every in-sync replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Durability {
-    /// Once it is in the operating system's cache: survives the end of the process.
+    /// Handed to the operating system: survives kill -9 of the process.
     #[default]
     Process,
-    /// Once it is on the disk: survives a power loss.
+    /// Synced to the disk, in groups: survives a loss of power too.
     Sync,
-    /// At once: there are no files.
+    /// In memory only: no files, gone with the process.
     Memory,
+}
+
+impl Durability {
+    /// Its word on the command line.
+    pub fn word(self) -> &'static str {
+        match self {
+            Durability::Process => "process",
+            Durability::Sync => "sync",
+            Durability::Memory => "memory",
+        }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

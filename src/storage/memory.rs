@@ -8,7 +8,8 @@
 //!
 //! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which retention does.
 
-use crate::tail::{CachedLog, HotBatch, OpNumber, StoreCache, collect_within, meta_prefix, visit_headers};
+use crate::OpNumber;
+use crate::tail::{CachedLog, HotBatch, StoreCache, collect_within, meta_prefix, visit_headers};
 use bytes::Bytes;
 use kafkarium_engine::io::{LogInfo, LogRead, LogStore, ReadError, StorageOp};
 use kafkarium_protocol::batch::{Batch, BatchHeader};

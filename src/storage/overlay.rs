@@ -5,7 +5,7 @@
 //!
 //! Not here: batches in memory (`tail.rs` replaces them in place).
 
-use crate::tail::{OpNumber, batch_bytes};
+use crate::{OpNumber, batch_bytes};
 use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 use std::ops::Range;

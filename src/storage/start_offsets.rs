@@ -6,8 +6,8 @@
 //! is beyond every offset.
 
 use crate::flush::FlushChanges;
-use crate::lock_unpoisoned;
-use crate::tail::{CachedLog, OpNumber, batch_bytes};
+use crate::tail::CachedLog;
+use crate::{OpNumber, batch_bytes, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::LogId;

@@ -9,14 +9,11 @@
 
 use crate::backlog::{Journal, JournalTask, SyncScope};
 use crate::faults::StoreShared;
-use crate::files;
-use crate::flush::FlushChanges;
+use crate::flush::{FlushChanges, LogRow};
 use crate::full_segment::{PendingFlush, SegmentWrites, op_bytes};
 use crate::journal::Segment;
-use crate::lock_unpoisoned;
-use crate::redb::{LogDatabase, LogRow};
-use crate::tail::OpNumber;
-use crate::{Durability, StoreEvent, StoreListener, StoreOptions};
+use crate::redb::LogDatabase;
+use crate::{Durability, OpNumber, StoreEvent, StoreListener, StoreOptions, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::BTreeMap;

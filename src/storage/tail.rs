@@ -12,6 +12,7 @@
 //! Not here: files, threads, and whether a write is safe.
 
 use crate::overlay::CompactionOverlay;
+use crate::{OpNumber, batch_bytes};
 use bytes::Bytes;
 use kafkarium_engine::io::{LogInfo, StorageOp};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -22,9 +23,6 @@ use std::sync::Arc;
 
 /// How many batches can be only in the journal, at 40 bytes of memory each. A load of very small batches is flushed earlier.
 const SPILLED_MAX: usize = 300_000;
-
-/// The number of a write in a broker's store, from 1: what journal, flush and memory agree on.
-pub type OpNumber = u64;
 
 /// The start and end offset of a log, and the rules by which operations move them. Memory and database use the same
 /// rules.
@@ -232,11 +230,6 @@ impl CachedLog {
     fn bytes(&self) -> u64 {
         self.hot.iter().map(|hot| batch_bytes(&hot.batch)).sum::<u64>() + self.overlay.bytes()
     }
-}
-
-/// A batch's size as counted everywhere in the store.
-pub fn batch_bytes(batch: &Batch) -> u64 {
-    u64::try_from(batch.size()).expect("a size fits 64 bits")
 }
 
 /// All logs and named values of a broker.

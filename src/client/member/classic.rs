@@ -26,6 +26,7 @@ use kafkarium_protocol::consumer_protocol::{
     Subscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type of the group.
@@ -71,10 +72,6 @@ pub(super) struct ClassicState {
     rejoin_reason: &'static str,
     /// It took over an assignment that may be half of a move.
     must_assign: bool,
-}
-
-pub(super) fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
 }
 
 impl GroupMember {

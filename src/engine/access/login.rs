@@ -16,7 +16,7 @@
 use crate::access::acl::AclSubject;
 use crate::access::failure::{LoginError, LoginFailure};
 use crate::access::sasl_exchange::{self, CredentialStore, SaslExchange, SaslStep};
-use crate::access::{ConnectionInfo, ListenerAuth, oauthbearer, principal_mapping};
+use crate::access::{ConnectionInfo, CredentialKind, ListenerAuth, oauthbearer, principal_mapping};
 use crate::observe::EventKind;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -35,17 +35,6 @@ pub const ANONYMOUS: &str = "User:ANONYMOUS";
 const MIN_REAUTH_INTERVAL_MS: u64 = 1_000;
 /// The longest session, a hundred years in milliseconds. A client chooses `exp`, and monotonic time ends after 584 years.
 const LIFETIME_MAX_MS: u64 = 100 * 365 * 86_400_000;
-
-/// The type of a client's credentials.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CredentialKind {
-    /// None: it is `User:ANONYMOUS`.
-    None,
-    /// Its own password, certificate or identity provider's token.
-    Own,
-    /// A delegation token of the user (KIP-48).
-    Delegated,
-}
 
 /// A client, as ACLs and quotas identify it.
 #[derive(Debug, Clone, PartialEq, Eq)]

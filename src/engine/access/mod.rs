@@ -52,6 +52,17 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The type of a client's credentials.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CredentialKind {
+    /// None: it is `User:ANONYMOUS`.
+    None,
+    /// Its own password, certificate or identity provider's token.
+    Own,
+    /// A delegation token of the user (KIP-48).
+    Delegated,
+}
+
 /// The listener, address and certificate of a new connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionInfo {

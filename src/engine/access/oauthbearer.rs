@@ -3,64 +3,11 @@
 //! `OAuthBearerUnsecuredValidatorCallbackHandler`): a JWT without a signature, which names a user and proves nothing.
 //! They are for tests.
 
-use crate::access::failure::{Claim, LoginError, LoginFailure};
-use crate::access::jwt::JwtValidator;
-use base64::Engine as _;
-use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use serde_json::Value;
+use crate::access::failure::{LoginError, LoginFailure};
+use crate::access::jwt::{Jwt, JwtValidator, TokenIdentity};
 
 /// The first response to an invalid token, and the message of the refusal that follows.
 pub(super) const INVALID_TOKEN_RESPONSE: &str = r#"{"status":"invalid_token"}"#;
-
-/// The user and the expiry of a token.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct TokenIdentity {
-    /// Its subject.
-    pub user: String,
-    /// When it expires, in milliseconds of wall time.
-    pub until_ms: i64,
-}
-
-/// A JWT in its compact form (RFC 7519), before any check.
-pub(super) struct Jwt<'a> {
-    pub header: Value,
-    pub claims: Value,
-    /// The encoded header and claims, which the signature covers.
-    pub signed_text: &'a str,
-    pub signature: Vec<u8>,
-}
-
-impl Jwt<'_> {
-    fn parse(token: &str) -> Option<Jwt<'_>> {
-        let (signed_text, signature) = token.rsplit_once('.')?;
-        let (header, claims) = signed_text.split_once('.')?;
-        let object =
-            |decode_jwt_part| serde_json::from_slice(&base64url(decode_jwt_part)?).ok().filter(Value::is_object);
-        Some(Jwt { header: object(header)?, claims: object(claims)?, signed_text, signature: base64url(signature)? })
-    }
-
-    /// A claim with a time, in milliseconds of wall time; `None` if the token does not have it.
-    pub fn time_ms(&self, claim: Claim) -> Result<Option<i64>, LoginError> {
-        let seconds = &self.claims[claim];
-        if seconds.is_null() {
-            return Ok(None);
-        }
-        // Some libraries write fractions of seconds.
-        let whole = || seconds.as_number()?.to_string().split('.').next()?.parse::<i64>().ok();
-        let time_ms = whole().and_then(|whole| whole.checked_mul(1_000)).filter(|time_ms| *time_ms >= 0);
-        time_ms.map(Some).ok_or(LoginError::InvalidClaim(claim))
-    }
-
-    /// The same for a claim that is required.
-    pub fn required_time_ms(&self, claim: Claim) -> Result<i64, LoginError> {
-        self.time_ms(claim)?.ok_or(LoginError::InvalidClaim(claim))
-    }
-}
-
-/// Decodes base 64 for URLs, with or without padding.
-pub(super) fn base64url(text: &str) -> Option<Vec<u8>> {
-    BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
-}
 
 /// Reads a client's first message: `n,[a=IDENTITY],` and fields between control characters, with one for the token:
 /// `auth=Bearer TOKEN`.
@@ -111,6 +58,8 @@ fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<TokenIdentity, LoginErro
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use base64::Engine as _;
+    use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 
     const NOW_MS: i64 = 1_704_067_200_000;
 

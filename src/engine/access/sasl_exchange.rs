@@ -11,10 +11,9 @@
 
 use crate::access::delegation::{DelegationTokens, TokenSecretKey};
 use crate::access::failure::{LoginError, LoginFailure};
-use crate::access::jwt::JwtValidator;
-use crate::access::login::CredentialKind;
-use crate::access::oauthbearer;
+use crate::access::jwt::{JwtValidator, TokenIdentity};
 use crate::access::scram::{ScramCredential, ScramUsers};
+use crate::access::{CredentialKind, oauthbearer};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_protocol::sasl::{SaslMechanism, ScramHash, scram_field};
@@ -140,8 +139,7 @@ impl SaslExchange {
             }
             SaslExchange::ScramFinal(state) => state.verify_proof(message),
             SaslExchange::OauthBearer => {
-                let oauthbearer::TokenIdentity { user, until_ms } =
-                    oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
+                let TokenIdentity { user, until_ms } = oauthbearer::authenticate(message, store.jwt_validator, now_ms)?;
                 Ok(SaslStep::Authenticated {
                     user,
                     final_message: Vec::new(),

@@ -5,7 +5,6 @@
 use crate::api::{RequestContext, TransactionApi};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
-use crate::controller::topics::is_internal;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -23,6 +22,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::AddPartitionsToTxnRequest as Wanted;
+use kafkarium_protocol::topic_names::is_internal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

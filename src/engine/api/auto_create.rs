@@ -40,7 +40,7 @@ impl Broker {
             .filter_map(|topic| topic.name.as_ref().filter(|_| topic.topic_id.is_nil()))
             .map(|name| name.0.to_string())
             .filter(|name| self.should_create_topic(cx, name))
-            .filter(|name| crate::controller::topics::is_valid_name(name))
+            .filter(|name| kafkarium_protocol::topic_names::is_valid_name(name))
             .collect();
         self.create_topics(cx, header, missing.into_iter().collect());
     }

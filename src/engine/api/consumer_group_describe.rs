@@ -7,7 +7,6 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{ConsumerMember, Partitions};
 use crate::group::consumer::update::select_assignor;
-use crate::group::responses::text;
 use crate::group::{GroupCoordinators, GroupKind};
 use crate::io::Ctx;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
@@ -15,6 +14,7 @@ use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescri
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -8,9 +8,10 @@
 //! Deviation: without `delegation.token.secret.key` every listener returns that reason. On a listener without a login,
 //! Kafka returns that the request is not allowed there.
 
+use crate::access::CredentialKind;
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::{DelegationToken, TokenSecretKey, USER_TYPE, split_principal};
-use crate::access::login::{ANONYMOUS, ClientIdentity, CredentialKind};
+use crate::access::login::{ANONYMOUS, ClientIdentity};
 use crate::access::rules::Authorizer;
 use crate::api::{BrokerApi, MetadataView, RequestContext};
 use crate::broker::Broker;

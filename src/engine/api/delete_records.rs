@@ -4,7 +4,6 @@
 //! every in-sync replica has reached the requested one (KIP-107). Internal topics keep their records.
 
 use crate::api::{ReplicaApi, RequestContext};
-use crate::controller::topics;
 use crate::io::Ctx;
 use crate::replica::purgatory::{ParkedPartition, PendingResponse, WaitFor};
 use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
@@ -12,6 +11,7 @@ use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionRe
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::topic_names;
 
 /// The value that means the high watermark (`DeleteRecordsRequest.HIGH_WATERMARK`).
 const HIGH_WATERMARK: i64 = -1;
@@ -30,7 +30,7 @@ impl ReplicaApi for DeleteRecordsRequest {
         for (topic_at, topic) in request.topics.iter().enumerate() {
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for (partition_at, requested) in topic.partitions.iter().enumerate() {
-                let found = if topics::is_internal(&topic.name) {
+                let found = if topic_names::is_internal(&topic.name) {
                     // Coordinators would lose the state of groups and transactions.
                     Err(ErrorCode::InvalidTopicException)
                 } else {

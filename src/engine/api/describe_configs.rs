@@ -9,7 +9,6 @@ use crate::config::ClusterConfig;
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
-use crate::controller::topics;
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
@@ -19,6 +18,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 /// The loggers of a broker (`ConfigResource.Type.BROKER_LOGGER`).
@@ -71,7 +71,7 @@ fn config_entries(
     match resource.resource_type {
         2 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Topic name must not be empty".to_owned())),
         2 => {
-            topics::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
+            topic_names::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !image.topic_ids.contains_key(name) {
                 let message = "This server does not host this topic-partition.";
                 return Err((ErrorCode::UnknownTopicOrPartition, message.to_owned()));

@@ -3,15 +3,16 @@
 
 use crate::api::{GroupApi, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
 use crate::group::classic::{ClassicGroup, GroupState};
 use crate::group::member::ClassicGroupMember;
-use crate::group::{GroupCoordinators, responses};
 use crate::io::Ctx;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, GroupId};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::BTreeSet;
 
 /// The state of a group that does not exist.
@@ -61,15 +62,15 @@ fn dead_group(id: &GroupId, reason: &str, version: i16) -> DescribedGroup {
 }
 
 fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
-    let text_or_empty = |text: Option<&std::sync::Arc<str>>| text.map(|text| responses::text(text)).unwrap_or_default();
+    let text_or_empty = |value: Option<&std::sync::Arc<str>>| value.map(|value| text(value)).unwrap_or_default();
     let protocol = group.protocol().filter(|_| group.state() == GroupState::Stable);
     let member = |member: &ClassicGroupMember| {
         let mut described = DescribedGroupMember::default()
-            .with_member_id(responses::text(&member.id))
-            .with_client_id(responses::text(&member.client_id))
-            .with_client_host(responses::text(&member.client_host));
+            .with_member_id(text(&member.id))
+            .with_client_id(text(&member.client_id))
+            .with_client_host(text(&member.client_host));
         if version >= 4 {
-            described.group_instance_id = member.instance.as_deref().map(responses::text);
+            described.group_instance_id = member.instance.as_deref().map(text);
         }
         if let Some(protocol) = protocol {
             described.member_metadata = member.subscription(protocol);

@@ -4,7 +4,6 @@
 //! `kafka-transactions find-hanging --broker-id` asks a broker for all its partitions.
 
 use crate::api::{ReplicaApi, RequestContext};
-use crate::controller::topics;
 use crate::io::Ctx;
 use crate::replica::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
@@ -13,6 +12,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 /// Responds with the producers in this broker's replicas.
@@ -28,7 +28,7 @@ impl ReplicaApi for DescribeProducersRequest {
         // Each partition once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         for topic in &request.topics {
-            let found = if topics::is_valid_name(&topic.name) {
+            let found = if topic_names::is_valid_name(&topic.name) {
                 resolve_topic(env.image, &topic.name, uuid::Uuid::nil())
             } else {
                 Err(ErrorCode::InvalidTopicException)

@@ -4,9 +4,9 @@
 //! partitions by number, and the cursor is the first partition of the next page.
 
 use crate::api::{ImageApi, MetadataView, visible};
+use crate::controller::configs;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
-use crate::controller::{configs, topics};
 use kafka_protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
@@ -16,6 +16,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 impl ImageApi for DescribeTopicPartitionsRequest {
@@ -81,7 +82,7 @@ impl ResponsePage<'_> {
         let described = DescribeTopicPartitionsResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(name.to_owned()))));
         let Some(topic) = self.image.topic_by_name(name) else {
-            let error = if topics::is_valid_name(name) {
+            let error = if topic_names::is_valid_name(name) {
                 ErrorCode::UnknownTopicOrPartition
             } else {
                 ErrorCode::InvalidTopicException
@@ -95,7 +96,7 @@ impl ResponsePage<'_> {
         self.topics.push(
             described
                 .with_topic_id(topic.id.0)
-                .with_is_internal(topics::is_internal(name))
+                .with_is_internal(topic_names::is_internal(name))
                 .with_partitions(partitions)
                 .with_topic_authorized_operations(visible::TOPIC_OPERATIONS),
         );

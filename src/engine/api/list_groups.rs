@@ -2,16 +2,17 @@
 
 use crate::api::{GroupApi, RequestContext};
 use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
 use crate::group::classic::ClassicGroup;
 use crate::group::shard::GroupShard;
 use crate::group::snapshot::{SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
-use crate::group::{GroupCoordinators, responses};
 use crate::io::Ctx;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 
 /// The type of groups of the classic protocol.
 const CLASSIC: &str = "classic";
@@ -38,9 +39,8 @@ impl GroupApi for ListGroupsRequest {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CLASSIC)
         };
         let listed = |group: &ClassicGroup| {
-            let kind = group.protocol_type().map(|kind| responses::text(kind)).unwrap_or_default();
-            let mut listed =
-                ListedGroup::default().with_group_id(GroupId(responses::text(group.id()))).with_protocol_type(kind);
+            let kind = group.protocol_type().map(|kind| text(kind)).unwrap_or_default();
+            let mut listed = ListedGroup::default().with_group_id(GroupId(text(group.id()))).with_protocol_type(kind);
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(group.state().name());
             }
@@ -55,7 +55,7 @@ impl GroupApi for ListGroupsRequest {
         });
         let newer = |id: &str, kind: &'static str, state: &'static str| {
             let mut listed = ListedGroup::default()
-                .with_group_id(GroupId(responses::text(id)))
+                .with_group_id(GroupId(text(id)))
                 .with_protocol_type(StrBytes::from_static_str(kind));
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(state);

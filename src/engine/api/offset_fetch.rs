@@ -10,10 +10,10 @@ use crate::api::visible::resolve_offsets_topic;
 use crate::api::{GroupApi, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
+use crate::group::GroupCoordinators;
 use crate::group::image::GroupImage;
 use crate::group::offsets::{has_mismatched_topic_id, validate_fetch};
 use crate::group::record::CommittedOffset;
-use crate::group::{GroupCoordinators, responses};
 use crate::io::Ctx;
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions, OffsetFetchResponseTopic,
@@ -23,6 +23,7 @@ use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, TopicNam
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use std::collections::BTreeSet;
 
@@ -89,7 +90,7 @@ fn resolve_topic_ids(image: &MetadataImage, requested: &mut RequestedTopics) -> 
     let mut unknown = Vec::new();
     topics.retain_mut(|(name, numbers)| match resolve_offsets_topic(image, TOPIC_IDS_FROM, name) {
         Ok(topic) => {
-            *name = TopicName(responses::text(&topic.name));
+            *name = TopicName(text(&topic.name));
             true
         }
         Err(_) => {
@@ -173,9 +174,7 @@ fn committed_offsets(
         let all = image.into_iter().flat_map(|image| &image.offsets).map(|(topic, partitions)| {
             let of_this = partitions.iter().filter(|(_, offset)| !has_mismatched_topic_id(metadata, topic, offset));
             let partitions = of_this.map(|(number, offset)| partition_response(*number, Some(offset)));
-            OffsetFetchResponseTopics::default()
-                .with_name(TopicName(responses::text(topic)))
-                .with_partitions(partitions.collect())
+            OffsetFetchResponseTopics::default().with_name(TopicName(text(topic))).with_partitions(partitions.collect())
         });
         return all.collect();
     };
@@ -205,7 +204,7 @@ fn partition_response(number: i32, offset: Option<&CommittedOffset>) -> OffsetFe
         .with_partition_index(number)
         .with_committed_offset(offset.map_or(INVALID_OFFSET, |offset| offset.offset))
         .with_committed_leader_epoch(offset.map_or(-1, |offset| offset.leader_epoch))
-        .with_metadata(Some(offset.map_or_else(StrBytes::default, |offset| responses::text(&offset.metadata))))
+        .with_metadata(Some(offset.map_or_else(StrBytes::default, |offset| text(&offset.metadata))))
 }
 
 /// The topic in the format of versions before 8.

@@ -4,7 +4,6 @@
 use crate::api::{GroupApi, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
-use crate::group::responses::text;
 use crate::group::share::assignor;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareMember;
@@ -14,6 +13,7 @@ use kafka_protocol::messages::share_group_describe_response::{Assignment, Descri
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

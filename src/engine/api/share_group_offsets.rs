@@ -9,7 +9,6 @@ use crate::api::{BrokerApi, RequestContext};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::responses::text;
 use crate::io::Ctx;
 use crate::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
 use kafka_protocol::messages as m;
@@ -19,6 +18,7 @@ use kafka_protocol::messages::describe_share_group_offsets_response as described
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::newer_versions::LAG;
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};

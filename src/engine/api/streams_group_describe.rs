@@ -3,7 +3,6 @@
 
 use crate::api::{GroupApi, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
-use crate::group::responses::text;
 use crate::group::streams::handlers::task_ids;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::{StreamsMember, TaskSet};
@@ -14,7 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{
     Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint, KeyValue, TopicInfo,
 };
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, text};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -4,9 +4,9 @@
 use crate::api::{BrokerApi, RequestContext};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
-use crate::group::offsets::{Committer, validate_commit};
+use crate::group::offsets::Committer;
 use crate::group::record::{CommittedOffset, GroupRecord};
-use crate::group::shard::GroupShard;
+use crate::group::shard::{GroupShard, validate_commit};
 use crate::group::{self, GroupFollowUp, GroupOutcome};
 use crate::io::Ctx;
 use crate::mutant::Mutant;

@@ -3,33 +3,12 @@
 
 use crate::access::login::ANONYMOUS;
 use crate::api::{AdminApi, ControllerApi};
-use crate::controller::brokers::{self, BrokerSessions};
-use crate::controller::decision_builder::DecisionBuilder;
-use crate::controller::{alter_configs, elections, features, reassign, topics};
-use crate::prng::Prng;
-use crate::quota::mutations::MutationPermits;
+use crate::controller::{AdminContext, alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::ForwardRequest;
-
-/// What the controller uses to decide a client's request.
-pub(crate) struct AdminContext<'a, 'i> {
-    /// The decision in progress.
-    pub(super) draft: &'a mut DecisionBuilder<'i>,
-    /// Which brokers are alive.
-    pub(super) sessions: &'a mut BrokerSessions,
-    /// Randomness: topic ids, placement.
-    pub(super) rng: &'a mut Prng,
-    /// How many partitions may be created and deleted for the client.
-    pub(super) permits: MutationPermits<'a>,
-    /// The version of request and response.
-    pub(super) version: i16,
-    pub(super) principal: &'a str,
-    /// Wall time, in milliseconds.
-    pub(super) wall_ms: i64,
-}
 
 /// The sender of a request, and the version.
 #[derive(Debug, Clone, Copy)]

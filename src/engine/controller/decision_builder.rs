@@ -5,15 +5,50 @@
 //! It does not copy the whole image, because a copy of 10,000 partitions for each heartbeat would be too slow.
 
 use crate::config::ClusterConfig;
-use crate::controller::configs;
-use crate::controller::image::MetadataImage;
-use crate::controller::leaders::PartitionSweep;
+use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
 use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, TopicRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
-use crate::controller::{ControllerDecision, ControllerReply, features};
+use crate::controller::{ControllerDecision, ControllerReply, configs};
 use crate::observe::{ElectionReason, EventKind};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, VecDeque};
+
+/// The event that requires a change of many partitions.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum SweepCause {
+    /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas, because it keeps its records.
+    BrokerLeft(BrokerId),
+    /// The sessions of these brokers expired at the same time. They leave one by one, the leader last. If they are the complete ISR, no other replica leads
+    /// without them, and they are remembered as complete.
+    SessionsExpired {
+        brokers: Vec<BrokerId>,
+        /// Those that have returned and may have lost the end of their logs: they do not become eligible.
+        unclean: Vec<BrokerId>,
+    },
+    /// The broker returned and may have lost the end of its logs (KIP-966): it is no longer eligible. With a new disk it has lost everything and is not even
+    /// the leader of last resort.
+    UncleanRestart {
+        broker: BrokerId,
+        /// With a new disk.
+        is_wiped: bool,
+    },
+    /// The broker may lead again: a leaderless partition may wait for it.
+    BrokerUnfenced(BrokerId),
+    /// A partition may be leaderless although a replica can lead it cleanly: the last controller did not finish its decision.
+    Leaderless,
+    /// Leaderless partitions get a leader that may lack records, if `unclean.leader.election.enable` allows it.
+    UncleanElection,
+}
+
+/// A change of many partitions that is spread over several steps, with the position at which it continues.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct PartitionSweep {
+    pub(super) cause: SweepCause,
+    /// The brokers are fenced at its end.
+    pub(super) fences: bool,
+    /// The partition to continue with.
+    pub(super) resume_at: Option<PartitionId>,
+}
 
 /// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active
 /// brokers.
@@ -108,7 +143,7 @@ impl<'a> DecisionBuilder<'a> {
         TopicRules {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
-            has_elr: self.image.feature(features::ELIGIBLE_LEADER_REPLICAS) >= 1,
+            has_elr: self.image.feature(ELIGIBLE_LEADER_REPLICAS) >= 1,
             mutant: self.config.mutant,
         }
     }

@@ -18,6 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use uuid::Uuid;
 
+/// Eligible leader replicas (KIP-966).
+pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
+
 /// The metadata at an offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetadataImage {
@@ -31,7 +34,7 @@ pub struct MetadataImage {
     /// Topic ids by name.
     pub topic_ids: BTreeMap<String, TopicId>,
     /// Configurations that were set.
-    #[serde(with = "crate::controller::image::pairs")]
+    #[serde(with = "crate::controller::record::pairs")]
     pub configs: BTreeMap<ConfigResource, BTreeMap<String, String>>,
     /// Feature levels.
     pub features: BTreeMap<String, i16>,
@@ -328,30 +331,6 @@ pub struct MetadataDelta {
     pub has_new_features: bool,
     /// A snapshot replaced the image: everything may have changed.
     pub is_snapshot: bool,
-}
-
-/// A map whose keys are not strings, as a list of pairs, because of JSON.
-pub mod pairs {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-    use std::collections::BTreeMap;
-
-    /// Writes the pairs.
-    pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
-        map: &BTreeMap<K, V>,
-        serializer: S,
-    ) -> Result<S::Ok, S::Error> {
-        serializer.collect_seq(map)
-    }
-
-    /// Reads the pairs.
-    pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
-    where
-        K: Deserialize<'de> + Ord,
-        V: Deserialize<'de>,
-        D: Deserializer<'de>,
-    {
-        Ok(Vec::<(K, V)>::deserialize(deserializer)?.into_iter().collect())
-    }
 }
 
 #[cfg(test)]

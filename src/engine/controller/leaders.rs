@@ -11,48 +11,11 @@
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::{DecisionBuilder, PartitionSweep, SweepCause};
 use crate::controller::partition_change::{ElectionKind, TopicRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::mutant::Mutant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-
-/// The event that requires a change of many partitions.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum SweepCause {
-    /// The broker is fenced, stops or leaves: it keeps its place among the eligible replicas, because it keeps its records.
-    BrokerLeft(BrokerId),
-    /// The sessions of these brokers expired at the same time. They leave one by one, the leader last. If they are the complete ISR, no other replica leads
-    /// without them, and they are remembered as complete.
-    SessionsExpired {
-        brokers: Vec<BrokerId>,
-        /// Those that have returned and may have lost the end of their logs: they do not become eligible.
-        unclean: Vec<BrokerId>,
-    },
-    /// The broker returned and may have lost the end of its logs (KIP-966): it is no longer eligible. With a new disk it has lost everything and is not even
-    /// the leader of last resort.
-    UncleanRestart {
-        broker: BrokerId,
-        /// With a new disk.
-        is_wiped: bool,
-    },
-    /// The broker may lead again: a leaderless partition may wait for it.
-    BrokerUnfenced(BrokerId),
-    /// A partition may be leaderless although a replica can lead it cleanly: the last controller did not finish its decision.
-    Leaderless,
-    /// Leaderless partitions get a leader that may lack records, if `unclean.leader.election.enable` allows it.
-    UncleanElection,
-}
-
-/// A change of many partitions that is spread over several steps, with the position at which it continues.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct PartitionSweep {
-    cause: SweepCause,
-    /// The brokers are fenced at its end.
-    fences: bool,
-    /// The partition to continue with.
-    resume_at: Option<PartitionId>,
-}
 
 impl PartitionSweep {
     /// A sweep from the first partition on.

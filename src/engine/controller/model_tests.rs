@@ -18,6 +18,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::peer::AlterPartitionItem;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -90,10 +91,6 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn topic_name(number: u8) -> TopicName {
     TopicName(StrBytes::from_string(format!("topic{number}")))
-}
-
-fn text(value: &str) -> StrBytes {
-    StrBytes::from_string(value.to_owned())
 }
 
 fn set_config_request(kind: i8, name: StrBytes, key: &str, value: &str) -> IncrementalAlterConfigsRequest {

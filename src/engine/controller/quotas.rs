@@ -5,7 +5,7 @@
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
 use crate::api::{AdminApi, ControllerApi};
-use crate::controller::admin::AdminContext;
+use crate::controller::AdminContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
 use crate::quota::image::{QuotaEntity, QuotaImage, QuotaKey, QuotaLimit};
@@ -138,10 +138,7 @@ mod tests {
     use crate::controller::harness::ControllerHarness;
     use crate::controller::image::MetadataImage;
     use kafkarium_protocol::api::ApiKey;
-
-    fn text(text: &str) -> StrBytes {
-        StrBytes::from_string(text.to_owned())
-    }
+    use kafkarium_protocol::messages::text;
 
     /// An entry for an entity, as `user=app,client-id=*`, with quotas; one without a value is removed.
     fn entry(entity: &str, ops: &[(&str, Option<f64>)]) -> Asked {

@@ -13,6 +13,30 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
+/// A map whose keys are not strings, as a list of pairs, because of JSON.
+pub mod pairs {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+    use std::collections::BTreeMap;
+
+    /// Writes the pairs.
+    pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
+        map: &BTreeMap<K, V>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(map)
+    }
+
+    /// Reads the pairs.
+    pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+    where
+        K: Deserialize<'de> + Ord,
+        V: Deserialize<'de>,
+        D: Deserializer<'de>,
+    {
+        Ok(Vec::<(K, V)>::deserialize(deserializer)?.into_iter().collect())
+    }
+}
+
 /// One change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type")]
@@ -23,7 +47,7 @@ pub enum MetadataRecord {
     /// The voters of the quorum from here on (KIP-853).
     Voters {
         // An internally tagged enum cannot read numbers that JSON made strings of, as the keys of a map.
-        #[serde(with = "crate::controller::image::pairs")]
+        #[serde(with = "crate::controller::record::pairs")]
         voters: BTreeMap<BrokerId, DirectoryId>,
     },
     /// The level of a feature (`metadata.version`, …).

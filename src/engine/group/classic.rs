@@ -12,11 +12,11 @@
 use crate::group::member::{ClassicGroupMember, JoinParams};
 use crate::group::outcome::ClassicGroupEnv;
 use crate::group::record::{GroupMetadata, GroupRecord, MemberMetadata};
-use crate::group::responses::text;
 use crate::time::Instant;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

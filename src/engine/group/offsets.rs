@@ -6,7 +6,6 @@ use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, GroupState};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::image::GroupImage;
 use crate::group::record::{CommittedOffset, GroupRecord};
-use crate::group::shard::GroupShard;
 use crate::group::streams::image::StreamsGroupImage;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
@@ -37,36 +36,12 @@ pub fn lag(committed: i64, high_watermark: i64) -> u64 {
     u64::try_from(high_watermark.saturating_sub(committed)).unwrap_or(0)
 }
 
-/// Checks a commit by the rules of the group's type. Share groups have no committed offsets (`ShareGroup.validateOffsetCommit`).
-///
-/// # Errors
-/// Those of the rules.
-pub fn validate_commit(
-    shard: &GroupShard,
-    group: &str,
-    committer: &Committer,
-    is_transactional: bool,
-    partitions: impl Iterator<Item = (TopicId, i32)>,
-) -> Result<(), ErrorCode> {
-    if let Some(consumers) = shard.consumer_group(group) {
-        check_consumer_commit(consumers, committer, is_transactional, partitions)
-    } else if let Some(streams) = shard.streams_group(group) {
-        check_streams_commit(streams, committer, is_transactional)
-    } else if shard.share_group(group).is_some() {
-        Err(ErrorCode::GroupIdNotFound)
-    } else if is_transactional {
-        check_transactional_commit(shard.group(group), committer)
-    } else {
-        check_classic_commit(shard.group(group), committer)
-    }
-}
-
 /// The rules of a classic group. If the group does not exist, only clients without a generation may commit:
 /// administrators, and consumers that assign themselves partitions.
 ///
 /// # Errors
 /// `ILLEGAL_GENERATION`, `GROUP_ID_NOT_FOUND`, `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID` or `REBALANCE_IN_PROGRESS`.
-fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
+pub(super) fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
     let Some(group) = group else {
         return match committer.generation {
             generation if generation < 0 => Ok(()),
@@ -97,7 +72,7 @@ fn check_classic_commit(group: Option<&ClassicGroup>, committer: &Committer) -> 
 ///
 /// # Errors
 /// `ILLEGAL_GENERATION`, `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-fn check_transactional_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
+pub(super) fn check_transactional_commit(group: Option<&ClassicGroup>, committer: &Committer) -> Result<(), ErrorCode> {
     let is_member = committer.generation >= 0 || !committer.member.is_empty() || committer.instance.is_some();
     match group {
         None if committer.generation < 0 => Ok(()),
@@ -161,7 +136,7 @@ pub fn tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupReco
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `UNSUPPORTED_VERSION`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
-fn check_consumer_commit(
+pub(super) fn check_consumer_commit(
     group: &ConsumerGroupImage,
     committer: &Committer,
     is_transactional: bool,
@@ -198,7 +173,7 @@ fn check_consumer_commit(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH` or `ILLEGAL_GENERATION`.
-fn check_streams_commit(
+pub(super) fn check_streams_commit(
     group: &StreamsGroupImage,
     committer: &Committer,
     is_transactional: bool,

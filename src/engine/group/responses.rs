@@ -11,16 +11,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::StreamsGroupHeartbeatResponse;
+use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, text};
 use std::sync::Arc;
 
 /// The first version of JoinGroup whose protocol may be null.
 const NULL_PROTOCOL_FROM: i16 = 7;
-
-/// Text as a protocol string.
-pub fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 /// The host of a client's connection, as group responses contain it: in Java's form of an address. Empty if the broker
 /// does not know it.

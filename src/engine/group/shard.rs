@@ -36,7 +36,7 @@ use crate::txn::markers::MarkerId;
 use crate::txn::metadata::NO_PRODUCER;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::peer::TxnMarker;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -644,6 +644,30 @@ impl Coordinator for GroupShard {
         shared.finish_deletions(cx, self.deletion_results);
         shared.marker_results.extend(self.marker_results);
         shared.share_works.extend(self.share_works);
+    }
+}
+
+/// Checks a commit by the rules of the group's type. Share groups have no committed offsets (`ShareGroup.validateOffsetCommit`).
+///
+/// # Errors
+/// Those of the rules.
+pub fn validate_commit(
+    shard: &GroupShard,
+    group: &str,
+    committer: &offsets::Committer,
+    is_transactional: bool,
+    partitions: impl Iterator<Item = (TopicId, i32)>,
+) -> Result<(), ErrorCode> {
+    if let Some(consumers) = shard.consumer_group(group) {
+        offsets::check_consumer_commit(consumers, committer, is_transactional, partitions)
+    } else if let Some(streams) = shard.streams_group(group) {
+        offsets::check_streams_commit(streams, committer, is_transactional)
+    } else if shard.share_group(group).is_some() {
+        Err(ErrorCode::GroupIdNotFound)
+    } else if is_transactional {
+        offsets::check_transactional_commit(shard.group(group), committer)
+    } else {
+        offsets::check_classic_commit(shard.group(group), committer)
     }
 }
 

@@ -9,7 +9,6 @@
 
 use crate::io::{Ctx, Wake};
 use crate::observe::{EventKind, TruncationReason};
-use crate::quorum::snapshot::SnapshotDownload;
 use crate::quorum::{Quorum, RETRY_BACKOFF_MS, Role, SentRequest, log};
 use crate::rpc::Rpc;
 use crate::time::Instant;
@@ -19,8 +18,15 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
 use kafkarium_protocol::peer::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, PeerRequest, PeerResponse, QuorumEpochResponse, QuorumFetchRequest,
-    QuorumFetchResponse,
+    QuorumFetchResponse, SnapshotId,
 };
+
+/// A snapshot that is being fetched.
+#[derive(Debug, Clone)]
+pub(super) struct SnapshotDownload {
+    pub(super) snapshot: SnapshotId,
+    pub(super) bytes: BytesMut,
+}
 
 /// The state of fetching the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

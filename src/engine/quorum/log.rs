@@ -11,7 +11,7 @@
 
 use crate::controller::record::{self, MetadataRecord};
 use crate::io::{Ctx, LogRead, ReadError, StorageOp};
-use crate::quorum::voters::VoterSet;
+use crate::quorum::voters::VoterChange;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
 use kafkarium_protocol::peer::SnapshotId;
@@ -31,15 +31,6 @@ pub(super) enum FetchValidation {
     Diverging(EpochEnd),
     /// The next records are only in a snapshot.
     NeedsSnapshot,
-}
-
-/// A change of the voters in the log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct VoterChange {
-    /// The offset of its record.
-    pub(super) offset: i64,
-    /// The voters from there on.
-    pub(super) voters: VoterSet,
 }
 
 /// The metadata log's bounds, epochs and persisted end. The batches are in the store.

@@ -5,7 +5,8 @@
 
 use crate::controller::image::MetadataImage;
 use crate::io::{LogRead, ReadError, StorageOp};
-use crate::quorum::log::{MetadataLog, VoterChange};
+use crate::quorum::log::MetadataLog;
+use crate::quorum::voters::VoterChange;
 use crate::quorum::{ElectionState, STATE_KEY, snapshot};
 use kafkarium_protocol::ids::LogId;
 use kafkarium_protocol::peer::SnapshotId;

@@ -12,11 +12,10 @@ use crate::controller::record::MetadataRecord;
 use crate::io::{Ctx, LogRead, ReadError, StorageOp};
 use crate::observe::{EventKind, TruncationReason};
 use crate::quorum::follower::FetchState;
-use crate::quorum::log;
 use crate::quorum::voters::VoterHistory;
-use crate::quorum::{Quorum, Role, SentRequest};
+use crate::quorum::{Quorum, Role, SentRequest, log};
 use crate::rpc::Rpc;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_protocol::peer::{FetchSnapshotRequest, FetchSnapshotResponse, PeerRequest, PeerResponse, SnapshotId};
@@ -44,13 +43,6 @@ pub enum CommittedMetadata {
     },
     /// A snapshot that replaces everything returned before.
     Snapshot(MetadataImage),
-}
-
-/// A snapshot that is being fetched.
-#[derive(Debug, Clone)]
-pub(super) struct SnapshotDownload {
-    pub(super) snapshot: SnapshotId,
-    pub(super) bytes: BytesMut,
 }
 
 /// The store's name of a snapshot: padded, so that names sort as offsets do.

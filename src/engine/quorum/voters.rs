@@ -10,9 +10,17 @@
 //!
 //! Not here: voters that are not among the initial ones.
 
-use crate::quorum::log::VoterChange;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use std::collections::BTreeMap;
+
+/// A change of the voters in the log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct VoterChange {
+    /// The offset of its record.
+    pub(super) offset: i64,
+    /// The voters from there on.
+    pub(super) voters: VoterSet,
+}
 
 /// The voters and their log directories.
 pub type VoterSet = BTreeMap<BrokerId, DirectoryId>;

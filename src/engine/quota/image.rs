@@ -3,8 +3,7 @@
 //! Invariants: a limit is stored as it was set, to a billionth. The quota of a client depends only on its names, in
 //! Kafka's order (`ClientQuotaManager`): the most specific entity first, and users before client ids.
 
-use crate::controller::image::pairs;
-use crate::controller::record::MetadataRecord;
+use crate::controller::record::{MetadataRecord, pairs};
 use core::fmt;
 use core::net::IpAddr;
 use core::str::FromStr;

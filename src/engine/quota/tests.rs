@@ -3,13 +3,13 @@
 use crate::group::tests::Cluster;
 use crate::observe::EventKind;
 use crate::quota::image::{QuotaKey, QuotaLimit};
-use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::records::BatchBuilder;
 
 const TOPIC: &str = "orders";
@@ -21,9 +21,7 @@ impl Cluster {
         let op = OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
         let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
         let alter = m::AlterClientQuotasRequest::default().with_entries(vec![entry]);
-        let Response::AlterClientQuotas(altered) = self.request(1, Request::AlterClientQuotas(alter)) else {
-            panic!("an answer")
-        };
+        let altered = call!(self, AlterClientQuotas, 1, alter);
         assert_eq!(altered.entries[0].error_code, 0, "{altered:?}");
     }
 
@@ -47,7 +45,7 @@ impl Cluster {
         let partition = FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);
         let topic = FetchTopic::default().with_topic(m::TopicName(text(TOPIC))).with_partitions(vec![partition]);
         let fetch = m::FetchRequest::default().with_max_bytes(1 << 20).with_session_epoch(-1).with_topics(vec![topic]);
-        let Response::Fetch(reply) = self.request(12, Request::Fetch(fetch)) else { panic!("an answer") };
+        let reply = call!(self, Fetch, 12, fetch);
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
         assert!(partitions.clone().all(|partition| partition.error.is_none() && partition.high_watermark > 0));
         (partitions.map(|partition| partition.records_size()).sum(), reply.throttle_time_ms)
@@ -59,9 +57,7 @@ impl Cluster {
             .with_num_partitions(partitions)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
-        let Response::CreateTopics(created) = self.request(version, Request::CreateTopics(create)) else {
-            panic!("an answer")
-        };
+        let created = call!(self, CreateTopics, version, create);
         (ErrorCode::from_code(created.topics[0].error_code), created.throttle_time_ms)
     }
 }

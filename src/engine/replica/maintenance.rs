@@ -3,7 +3,7 @@
 //! Invariants: a change of a log, its high watermark or its settings marks it, and a round handles only marked logs and
 //! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
 
-use super::partition::Replica;
+use super::partition::{LogDeadlines, Replica};
 use super::timers::ReplicaTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
@@ -15,19 +15,6 @@ use std::ops::ControlFlow;
 
 /// How often changed logs write their checkpoints, in milliseconds: recovery after a crash reads what was written since.
 pub(super) const LOG_CHECKPOINT_INTERVAL_MS: u64 = 30_000;
-
-/// When a log is next due for retention and for compaction.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct LogDeadlines {
-    /// Something has changed, and the others may be outdated.
-    is_touched: bool,
-    /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
-    retention: Option<(bool, i64)>,
-    /// How much it is worth cleaning.
-    cleaning: Option<LogToClean>,
-    /// When that may change, in milliseconds of wall time.
-    cleaning_check_ms: Option<i64>,
-}
 
 /// The logs that are due for retention, compaction, a checkpoint or the expiry of producers, now or later.
 #[derive(Debug, Clone, Default)]

@@ -5,16 +5,61 @@
 //! followers.
 
 use super::leader::LeaderState;
-use super::maintenance::LogDeadlines;
 use super::session::PartitionWatcher;
-use super::verification::VerificationGuards;
 use crate::config::TopicConfig;
-use crate::controller::topics::is_internal;
-use crate::log::PartitionLog;
+use crate::log::{LogToClean, PartitionLog};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use std::collections::BTreeSet;
+use kafkarium_protocol::topic_names::is_internal;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) struct VerificationState {
+    /// The epoch that the producer writes in.
+    pub(super) epoch: i16,
+    pub(super) number: u64,
+    /// The round of the last request.
+    pub(super) round: u64,
+}
+
+/// The guards of a replica, by producer.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct VerificationGuards {
+    pub(super) open: BTreeMap<i64, VerificationState>,
+    pub(super) last: u64,
+    /// Rises each time that old guards are removed.
+    pub(super) round: u64,
+}
+
+impl VerificationGuards {
+    pub(super) fn is_open(&self, producer_id: i64, epoch: i16, number: u64) -> bool {
+        self.open.get(&producer_id).is_some_and(|open| (open.epoch, open.number) == (epoch, number))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    /// Removes those without a request since the last call: their producers were refused, or have gone.
+    pub fn remove_expired(&mut self) {
+        self.open.retain(|_, open| open.round == self.round);
+        self.round += 1;
+    }
+}
+
+/// When a log is next due for retention and for compaction.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct LogDeadlines {
+    /// Something has changed, and the others may be outdated.
+    pub(super) is_touched: bool,
+    /// Whether its topic has a retention of its own, and when old records expire, in milliseconds of wall time.
+    pub(super) retention: Option<(bool, i64)>,
+    /// How much it is worth cleaning.
+    pub(super) cleaning: Option<LogToClean>,
+    /// When that may change, in milliseconds of wall time.
+    pub(super) cleaning_check_ms: Option<i64>,
+}
 
 /// The role of a replica.
 #[derive(Debug, Clone)]

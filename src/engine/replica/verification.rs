@@ -6,7 +6,7 @@
 //!
 //! Guards are not stored: a leader that dies has sent no response yet.
 
-use super::partition::Replica;
+use super::partition::{Replica, VerificationState};
 use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use crate::controller::record::ConfigResource;
 use crate::txn::verification::VerificationRequest;
@@ -33,40 +33,6 @@ pub(crate) struct VerificationGuard {
 
 /// The coordinators' results for partitions, with the guards from before the requests.
 pub(crate) type VerificationResults = BTreeMap<PartitionId, Result<VerificationGuard, ErrorCode>>;
-
-/// The guards of a replica, by producer.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct VerificationGuards {
-    open: BTreeMap<i64, VerificationState>,
-    last: u64,
-    /// Rises each time that old guards are removed.
-    round: u64,
-}
-
-#[derive(Debug, Clone, Copy)]
-struct VerificationState {
-    /// The epoch that the producer writes in.
-    epoch: i16,
-    number: u64,
-    /// The round of the last request.
-    round: u64,
-}
-
-impl VerificationGuards {
-    fn is_open(&self, producer_id: i64, epoch: i16, number: u64) -> bool {
-        self.open.get(&producer_id).is_some_and(|open| (open.epoch, open.number) == (epoch, number))
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.open.is_empty()
-    }
-
-    /// Removes those without a request since the last call: their producers were refused, or have gone.
-    pub fn remove_expired(&mut self) {
-        self.open.retain(|_, open| open.round == self.round);
-        self.round += 1;
-    }
-}
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
 pub(crate) fn is_enabled(env: &ReplicaEnv) -> bool {

@@ -29,12 +29,24 @@ mod tests;
 use crate::coordinator::Coordinators;
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::sync::Arc;
 use uuid::Uuid;
 
 /// The topic with the state of share partitions.
 pub const SHARE_TOPIC: &str = "__share_group_state";
+
+/// Whether an error is temporary, so that a retry can succeed.
+fn is_retriable(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::NotCoordinator
+            | ErrorCode::CoordinatorNotAvailable
+            | ErrorCode::CoordinatorLoadInProgress
+            | ErrorCode::NetworkException
+    )
+}
 
 /// All coordinators of share partitions on a broker.
 pub type ShareCoordinators = Coordinators<shard::ShareCoordinatorShard>;

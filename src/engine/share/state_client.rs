@@ -10,8 +10,8 @@ use crate::io::{Ctx, Wake};
 use crate::rpc::{Rpc, RpcPurpose};
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::{AddressedResponse, StateRequester};
-use crate::share::state_operations::PendingOperations;
-use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
+use crate::share::state_operations::{PendingOperations, ShareStateCaller};
+use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey, is_retriable};
 use crate::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::RequestHeader;
@@ -24,15 +24,6 @@ use std::collections::{BTreeMap, BTreeSet};
 const RETRY_MS: u64 = 50;
 /// How long a request is repeated, in milliseconds.
 const RETRY_TIMEOUT_MS: u64 = 10_000;
-
-/// The part of this broker that waits for the response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ShareStateCaller {
-    /// The leader of the partition.
-    Leader,
-    /// A piece of share work, and the index in it.
-    Work(u64, usize),
-}
 
 #[derive(Debug, Clone)]
 struct PendingStateRequest {
@@ -55,17 +46,6 @@ impl ShareStateClient {
     pub fn next_wake(&self) -> Option<Wake> {
         self.retries.first().map(|(at, _)| Wake { at: *at, reason: "a share coordinator is asked again" })
     }
-}
-
-/// Whether an error is temporary, so that a retry can succeed.
-pub(super) fn is_retriable(error: ErrorCode) -> bool {
-    matches!(
-        error,
-        ErrorCode::NotCoordinator
-            | ErrorCode::CoordinatorNotAvailable
-            | ErrorCode::CoordinatorLoadInProgress
-            | ErrorCode::NetworkException
-    )
 }
 
 impl Broker {

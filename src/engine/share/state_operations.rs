@@ -5,7 +5,6 @@ use crate::api::share_group_offsets::{self, GroupToDescribe};
 use crate::api::share_group_state;
 use crate::broker::Broker;
 use crate::io::{Ctx, RequestToken};
-use crate::share::state_client::ShareStateCaller;
 use kafka_protocol::messages::{AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponse};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::error::ErrorCode;
@@ -13,6 +12,15 @@ use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::share_state::{ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The part of this broker that waits for the response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ShareStateCaller {
+    /// The leader of the partition.
+    Leader,
+    /// A piece of share work, and the index in it.
+    Work(u64, usize),
+}
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum ShareOperationKind {

@@ -2,28 +2,21 @@
 
 use crate::group::tests::Cluster;
 use crate::telemetry::subscriptions::BUILT_IN_SUBSCRIPTION;
-use crate::test_cluster::text;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use uuid::Uuid;
 
 impl Cluster {
     fn subscriptions(&mut self, id: Uuid) -> m::GetTelemetrySubscriptionsResponse {
         let request = m::GetTelemetrySubscriptionsRequest::default().with_client_instance_id(id);
-        match self.request(0, Request::GetTelemetrySubscriptions(request)) {
-            Response::GetTelemetrySubscriptions(response) => response,
-            other => panic!("{other:?}"),
-        }
+        call!(self, GetTelemetrySubscriptions, 0, request)
     }
 
     fn push(&mut self, push: &m::PushTelemetryRequest) -> ErrorCode {
-        match self.request(0, Request::PushTelemetry(push.clone())) {
-            Response::PushTelemetry(response) => ErrorCode::from_code(response.error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(self, PushTelemetry, 0, push.clone()).error_code)
     }
 
     /// Sets a subscription's settings; one without a value is removed.
@@ -35,10 +28,7 @@ impl Cluster {
         let resource = AlterConfigsResource::default().with_resource_type(16).with_resource_name(text(name));
         let resource = resource.with_configs(settings.iter().map(config).collect());
         let alter = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        match self.request(1, Request::IncrementalAlterConfigs(alter)) {
-            Response::IncrementalAlterConfigs(response) => ErrorCode::from_code(response.responses[0].error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(self, IncrementalAlterConfigs, 1, alter).responses[0].error_code)
     }
 }
 

@@ -68,6 +68,11 @@ impl<T: NullableField> WireField for Option<T> {
     }
 }
 
+/// A text as a field of a message.
+pub fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_owned())
+}
+
 fn truncated_error<E>(_: E) -> String {
     "it ends too early".to_owned()
 }

@@ -10,29 +10,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 mod filter;
 mod scan;
 
-pub use crate::compression::Compression;
+pub use crate::compression::{Compression, RecordError};
 pub use filter::{FilterResult, filter};
 pub use scan::{RecordSummary, renumber, scan_records};
-
-/// Why a batch's body cannot be read or written.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RecordError {
-    /// A codec that does not exist.
-    #[error("compression codec {0} does not exist")]
-    UnknownCompression(i16),
-    /// The codec failed.
-    #[error("compression: {0}")]
-    Compression(String),
-    /// It decompresses to more than this many bytes.
-    #[error("the batch unpacks to more than {0} bytes")]
-    TooLarge(usize),
-    /// The bytes end within a record, or a length is impossible.
-    #[error("a record is cut short or has an impossible length")]
-    Malformed,
-    /// This many bytes are left after the last record.
-    #[error("{0} bytes lie behind the last record")]
-    TrailingBytes(usize),
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {

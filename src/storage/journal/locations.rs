@@ -4,7 +4,7 @@
 //! position was removed during the read.
 
 use super::SegmentFile;
-use crate::tail::OpNumber;
+use crate::OpNumber;
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
 use std::collections::BTreeMap;

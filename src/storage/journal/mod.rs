@@ -30,8 +30,8 @@ pub use locations::WriteLocations;
 pub use replay::{JournalRecord, ReplayError, SegmentHead, SegmentReplay};
 pub use segment_file::SegmentFile;
 
+use crate::OpNumber;
 use crate::files::{self, DataFile};
-use crate::tail::OpNumber;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;

@@ -9,7 +9,7 @@
 
 use super::op::{self, APPEND, LAST_KIND};
 use super::{CrcSeed, END_MARK, FIXED_BYTES, MAGIC, PAGE, PREFIX_BYTES, RETIRED_MAGIC, SEGMENT_HEADER};
-use crate::tail::OpNumber;
+use crate::OpNumber;
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::HEADER_SIZE;

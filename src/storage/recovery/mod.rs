@@ -12,15 +12,13 @@ mod boot;
 mod repair;
 
 use crate::backlog::close_oldest_file;
-use crate::faults::segment_paths;
-use crate::files;
-use crate::flush::FlushChanges;
+use crate::flush::{FlushChanges, LogRow};
 use crate::full_segment::FullSegment;
 use crate::journal::{ReplayError, Segment, SegmentHead, SegmentReplay, WriteLocations};
-use crate::redb::{self, DatabaseContents, DatabaseError, LogDatabase, LogRow, OpenedDatabase};
+use crate::redb::{self, DatabaseContents, DatabaseError, LogDatabase, OpenedDatabase};
 use crate::start_offsets::SyncedStarts;
-use crate::tail::{CachedLog, OpNumber, StoreCache};
-use crate::{Durability, StoreError, StoreOptions, durable_file};
+use crate::tail::{CachedLog, StoreCache};
+use crate::{Durability, OpNumber, StoreError, StoreOptions, durable_file, files};
 use kafkarium_protocol::ids::LogId;
 use repair::JournalRepair;
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -33,6 +31,19 @@ pub(super) const DATABASE_FILE: &str = "store.redb";
 const CLEAN_MARK_FILE: &str = "clean";
 /// Segments with missing writes are kept under a name that begins with this, for manual recovery.
 const DAMAGED_PREFIX: &str = "damaged-";
+
+/// The journal's files.
+pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with("journal-") {
+            paths.push(entry.path());
+        }
+    }
+    paths.sort_unstable();
+    Ok(paths)
+}
 
 /// A recovered store.
 #[derive(Debug)]

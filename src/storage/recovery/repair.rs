@@ -8,8 +8,9 @@
 //! Invariants: an operation is applied only after all earlier ones of its log. Omitted operations are noted as lost
 //! ([`StoreLosses`]) in the same flush.
 
+use crate::OpNumber;
 use crate::journal::{JournalRecord, SegmentReplay};
-use crate::tail::{OpNumber, StoreCache};
+use crate::tail::StoreCache;
 use kafkarium_engine::data_loss::{LogLoss, StoreLosses};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::{LogId, PartitionId};

@@ -21,19 +21,17 @@ mod snapshot;
 mod stream;
 mod writer;
 
+use crate::flush::{FlushChanges, LogRow};
+use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 pub use salvage::{OpenedDatabase, open};
 
 use crate::checked_file::{CheckedFile, checksums_path};
-use crate::files;
-use crate::flush::FlushChanges;
-use crate::tail::{LogBounds, OpNumber};
-use crate::{lock_unpoisoned, panic_message};
-use bytes::{Buf, BufMut, Bytes};
+use crate::{OpNumber, files, lock_unpoisoned, panic_message};
+use bytes::Bytes;
 use holes::DamagedRanges;
 use kafkarium_engine::panics::{caught, silence_expected};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
-use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
-use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition, TableError};
+use kafkarium_protocol::ids::LogId;
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::{ControlFlow, Range};
@@ -59,6 +57,14 @@ const STORE: TableDefinition<&str, u64> = TableDefinition::new("store");
 const FORMAT: u64 = 1;
 const FORMAT_KEY: &str = "format";
 const FLUSHED_KEY: &str = "flushed";
+
+/// The batch tables, opened for reading as the last flush left them.
+struct ReadSnapshot {
+    data: ReadOnlyTable<(u64, u64), &'static [u8]>,
+    index: ReadOnlyTable<(u64, i64), u64>,
+    logs: ReadOnlyTable<u64, &'static [u8]>,
+    rewritten: Option<rewriting::RunTable>,
+}
 
 type Result<T> = std::result::Result<T, DatabaseError>;
 
@@ -116,40 +122,6 @@ from_redb!(
     redb::SetDurabilityError,
     redb::CompactionError
 );
-
-/// What the database knows of a log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogRow {
-    pub partition: PartitionId,
-    /// The topic's name.
-    pub topic: String,
-    /// The log's offsets.
-    pub extent: LogBounds,
-    /// Where the stream ends.
-    pub end_position: u64,
-}
-
-impl LogRow {
-    fn encode(&self) -> Vec<u8> {
-        let mut to = Vec::with_capacity(64 + self.topic.len());
-        to.put_slice(self.partition.topic.0.as_bytes());
-        to.put_i32_le(self.partition.partition);
-        to.put_i64_le(self.extent.start);
-        to.put_i64_le(self.extent.end);
-        to.put_u64_le(self.end_position);
-        to.put_slice(self.topic.as_bytes());
-        to
-    }
-
-    fn decode(mut from: &[u8]) -> Option<LogRow> {
-        let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
-        from.advance(16);
-        let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
-        let extent = LogBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
-        let end_position = from.try_get_u64_le().ok()?;
-        Some(LogRow { partition, topic: String::from_utf8(from.to_vec()).ok()?, extent, end_position })
-    }
-}
 
 /// Everything but the batches.
 #[derive(Debug, Default)]

@@ -8,13 +8,12 @@
 //! page is damaged. A kill during a repair hides no loss: the new file has the notes, or the old one is still there.
 
 use super::{
-    DatabaseContents, DatabaseError, INDEX, LOGS, LogDatabase, LogRow, META, REWRITTEN, Result, catch_damage, io_error,
+    DatabaseContents, DatabaseError, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, catch_damage, io_error,
 };
 use crate::checked_file::checksums_path;
-use crate::files;
-use crate::flush::{FlushChanges, LogChange};
-use crate::lock_unpoisoned;
-use crate::tail::{LogBounds, OpNumber, batch_bytes, collect_within, meta_prefix, visit_headers};
+use crate::flush::{FlushChanges, LogChange, LogRow};
+use crate::tail::{LogBounds, collect_within, meta_prefix, visit_headers};
+use crate::{OpNumber, batch_bytes, files, lock_unpoisoned};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreLosses;
 use kafkarium_protocol::batch::{Batch, BatchHeader};

@@ -4,24 +4,17 @@
 //! Invariants: a read after a flush sees its data. No snapshot exists while a flush writes, because its pages could not
 //! be reused.
 
-use super::rewriting::{self, RunCursor, RunTable};
+use super::rewriting::{self, RunCursor};
 use super::stream::{read_stream, scan_stream};
-use super::{DATA, INDEX, LOGS, LogRow, Result};
+use super::{DATA, INDEX, LOGS, ReadSnapshot, Result};
+use crate::flush::LogRow;
 use crate::lock_unpoisoned;
 use crate::tail::{collect_within, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::LogId;
-use redb::{Database, ReadOnlyTable, ReadableDatabase};
+use redb::{Database, ReadableDatabase};
 use std::ops::{ControlFlow, Range};
 use std::sync::{Arc, Mutex};
-
-/// The batch tables, opened for reading as the last flush left them.
-pub(super) struct ReadSnapshot {
-    pub(super) data: ReadOnlyTable<(u64, u64), &'static [u8]>,
-    pub(super) index: ReadOnlyTable<(u64, i64), u64>,
-    logs: ReadOnlyTable<u64, &'static [u8]>,
-    rewritten: Option<RunTable>,
-}
 
 impl ReadSnapshot {
     fn open(database: &Database) -> Result<ReadSnapshot> {

@@ -1,7 +1,6 @@
 //! Reads a log's stream of bytes: from the index to a value, from there batch by batch.
 
-use super::snapshot::ReadSnapshot;
-use super::{DatabaseError, Result, VALUE_SIZE};
+use super::{DatabaseError, ReadSnapshot, Result, VALUE_SIZE};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;

@@ -1,8 +1,8 @@
 //! Writes the changes of a flush to one log in the database.
 
 use super::stream::{floor_key, floor_value, locate, missing_byte_error, walk_headers};
-use super::{DatabaseError, LogRow, Result, VALUE_SIZE};
-use crate::flush::LogChange;
+use super::{DatabaseError, Result, VALUE_SIZE};
+use crate::flush::{LogChange, LogRow};
 use crate::tail::LogBounds;
 use kafkarium_protocol::batch::{Batch, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;

@@ -2,7 +2,6 @@
 
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::access::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
-use crate::controller::topics::is_internal;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnTopicResult,
@@ -23,6 +22,7 @@ use kafka_protocol::messages::{
     TxnOffsetCommitResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::topic_names::is_internal;
 
 const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
 const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;

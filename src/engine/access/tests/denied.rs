@@ -6,13 +6,12 @@ use super::{produce, secured_cluster};
 use crate::access::acl::{CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use crate::api::find_coordinator::TRANSACTION_KEY;
 use crate::group::tests::Cluster;
-use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, text};
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use std::collections::BTreeSet;
 use uuid::Uuid;
@@ -277,10 +276,7 @@ fn lists_are_empty_for_a_client_without_describe_rights() {
     };
     let operations = |cluster: &mut Cluster| {
         let describe = m::DescribeClusterRequest::default().with_include_cluster_authorized_operations(true);
-        match cluster.request(0, Request::DescribeCluster(describe)) {
-            Response::DescribeCluster(described) => described.cluster_authorized_operations,
-            other => panic!("{other:?}"),
-        }
+        call!(cluster, DescribeCluster, 0, describe).cluster_authorized_operations
     };
     assert_eq!((groups(&mut cluster), operations(&mut cluster) > 0), (1, true));
     cluster.connect_as(7, "app");

@@ -9,11 +9,11 @@ use crate::access::acl::WILDCARD;
 use crate::access::login::ClientIdentity;
 use crate::access::rules::{self, Authorization, Authorizer};
 use crate::group::tests::Cluster;
-use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::messages::text;
 use uuid::Uuid;
 
 const TOPIC_AUTH_FAILED: ErrorCode = ErrorCode::TopicAuthorizationFailed;

@@ -10,16 +10,6 @@ macro_rules! with {
     }};
 }
 
-/// Sends a request, and returns its response as the type of its API.
-macro_rules! call {
-    ($cluster:expr, $api:ident, $version:expr, $request:expr) => {
-        match $cluster.request($version, Request::$api($request)) {
-            Response::$api(response) => response,
-            other => panic!("{other:?}"),
-        }
-    };
-}
-
 mod denied;
 mod indirect;
 mod requests;
@@ -30,7 +20,6 @@ use crate::access::{ConnectionInfo, ListenerAuth, SaslMechanism};
 use crate::config::ClusterConfig;
 use crate::group::tests::Cluster;
 use crate::io::Input;
-use crate::test_cluster::text;
 use bytes::Bytes;
 use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
@@ -38,6 +27,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReply;
 use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_protocol::messages::text;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -81,18 +71,13 @@ impl Cluster {
             .with_salt(Bytes::from_static(b"salt"))
             .with_salted_password(Bytes::from(salted));
         let alter = m::AlterUserScramCredentialsRequest::default().with_upsertions(vec![credential]);
-        let Response::AlterUserScramCredentials(altered) = self.request(0, Request::AlterUserScramCredentials(alter))
-        else {
-            panic!("an answer")
-        };
+        let altered = call!(self, AlterUserScramCredentials, 0, alter);
         assert_eq!(altered.results[0].error_code, 0, "{altered:?}");
     }
 
     fn handshake(&mut self, mechanism: &str) -> ErrorCode {
         let request = m::SaslHandshakeRequest::default().with_mechanism(text(mechanism));
-        let Response::SaslHandshake(response) = self.request(1, Request::SaslHandshake(request)) else {
-            panic!("an answer")
-        };
+        let response = call!(self, SaslHandshake, 1, request);
         ErrorCode::from_code(response.error_code)
     }
 
@@ -107,7 +92,7 @@ impl Cluster {
     /// The topics in the response when the client requests all.
     fn visible_topics(&mut self) -> Vec<String> {
         let all = m::MetadataRequest::default().with_topics(None);
-        let Response::Metadata(metadata) = self.request(12, Request::Metadata(all)) else { panic!("an answer") };
+        let metadata = call!(self, Metadata, 12, all);
         metadata.topics.iter().filter_map(|topic| topic.name.as_ref()).map(|name| name.0.to_string()).collect()
     }
 
@@ -159,7 +144,7 @@ impl Cluster {
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
         let create = m::CreateAclsRequest::default().with_creations(vec![creation]);
-        let Response::CreateAcls(created) = self.request(3, Request::CreateAcls(create)) else { panic!("an answer") };
+        let created = call!(self, CreateAcls, 3, create);
         assert_eq!(created.results[0].error_code, 0, "{created:?}");
         self.connection = connection;
     }
@@ -268,7 +253,7 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
         .with_topics(Some(vec![topic("orders"), topic("secrets")]))
         .with_include_topic_authorized_operations(true)
         .with_include_cluster_authorized_operations(true);
-    let Response::Metadata(metadata) = cluster.request(10, Request::Metadata(both)) else { panic!("an answer") };
+    let metadata = call!(cluster, Metadata, 10, both);
     let (read, describe) = (1 << Operation::Read.code(), 1 << Operation::Describe.code());
     assert_eq!(metadata.cluster_authorized_operations, describe);
     assert_eq!(metadata.topics[0].topic_authorized_operations, read | describe);
@@ -357,14 +342,10 @@ fn a_regex_matches_only_topics_that_the_member_may_describe() {
         .with_rebalance_timeout_ms(10_000)
         .with_topic_partitions(Some(Vec::new()));
     let of_name = heartbeat.clone().with_subscribed_topic_names(Some(vec![m::TopicName(text("secrets"))]));
-    let Response::ConsumerGroupHeartbeat(refused) = cluster.request(1, Request::ConsumerGroupHeartbeat(of_name)) else {
-        panic!("an answer")
-    };
+    let refused = call!(cluster, ConsumerGroupHeartbeat, 1, of_name);
     assert_eq!(refused.error_code, ErrorCode::TopicAuthorizationFailed.code());
     let all = heartbeat.with_subscribed_topic_regex(Some(text(".*")));
-    let Response::ConsumerGroupHeartbeat(joined) = cluster.request(1, Request::ConsumerGroupHeartbeat(all)) else {
-        panic!("an answer")
-    };
+    let joined = call!(cluster, ConsumerGroupHeartbeat, 1, all);
     let orders = cluster.broker().image().topic_ids["orders"].0;
     let assigned = joined.assignment.expect("it has joined").topic_partitions;
     assert_eq!(assigned.iter().map(|topic| topic.topic_id).collect::<Vec<_>>(), [orders]);

@@ -3,11 +3,10 @@
 
 use crate::access::acl::{Operation, ResourceType};
 use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::test_cluster::text;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, text};
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
 use uuid::Uuid;

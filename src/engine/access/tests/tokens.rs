@@ -5,13 +5,11 @@ use super::{allow, connection_info, secured_cluster};
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::TokenSecretKey;
 use crate::access::failure::LoginError;
-use crate::access::oauthbearer;
 use crate::access::random::RandomKey;
 use crate::access::sasl_exchange::tests::client_final_message;
-use crate::access::{ListenerAuth, SaslMechanism};
+use crate::access::{ListenerAuth, SaslMechanism, oauthbearer};
 use crate::group::tests::Cluster;
 use crate::observe::EventKind;
-use crate::test_cluster::text;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
@@ -20,6 +18,7 @@ use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::sasl::ScramHash;
 
 fn cluster_with_tokens() -> Cluster {

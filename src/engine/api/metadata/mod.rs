@@ -7,7 +7,6 @@ use crate::api::{BrokerApi, MetadataView, RequestContext, visible};
 use crate::broker::Broker;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
-use crate::controller::topics;
 use crate::io::Ctx;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::metadata_response::{
@@ -18,6 +17,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
+use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 impl BrokerApi for MetadataRequest {
@@ -106,7 +106,7 @@ impl TopicDescriber<'_> {
         };
         // A request by id leaves the name empty, or null.
         match requested.name.as_ref().filter(|_| id.is_none()) {
-            Some(name) if !topics::is_valid_name(name.0.as_str()) => error_topic(ErrorCode::InvalidTopicException),
+            Some(name) if !topic_names::is_valid_name(name.0.as_str()) => error_topic(ErrorCode::InvalidTopicException),
             Some(name) => match self.image.topic_by_name(name.0.as_str()) {
                 Some(topic) => self.describe_topic(topic),
                 None => error_topic(ErrorCode::UnknownTopicOrPartition),
@@ -124,7 +124,7 @@ impl TopicDescriber<'_> {
         MetadataResponseTopic::default()
             .with_name(Some(TopicName(StrBytes::from_string(topic.name.clone()))))
             .with_topic_id(topic.id.0)
-            .with_is_internal(topics::is_internal(&topic.name))
+            .with_is_internal(topic_names::is_internal(&topic.name))
             .with_partitions(partitions.collect())
             .with_topic_authorized_operations(self.operations)
     }

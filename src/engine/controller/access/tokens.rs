@@ -5,7 +5,7 @@
 use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
 use crate::api::delegation_tokens::{token_requester, validate_create_token};
 use crate::api::{AdminApi, ControllerApi, MetadataView, RequestContext};
-use crate::controller::admin::AdminContext;
+use crate::controller::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
@@ -13,18 +13,14 @@ use kafka_protocol::messages::{
     CreateDelegationTokenRequest, CreateDelegationTokenResponse, ExpireDelegationTokenRequest,
     ExpireDelegationTokenResponse, RenewDelegationTokenRequest, RenewDelegationTokenResponse,
 };
-use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 
 /// From this version on, a token can be for another user, and the response names both.
 const REQUESTER_FROM: i16 = 3;
 /// The timestamps in a refusal (`DelegationTokenManager.ErrorTimestamp`).
 const ERROR_TIMESTAMP: i64 = -1;
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 /// The owner of a requested token: another user, or the requester.
 pub(crate) fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> String {

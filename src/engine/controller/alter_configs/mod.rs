@@ -11,8 +11,8 @@
 use crate::controller::config_table::{self, ConfigScope, ConfigType, UpdateMode};
 use crate::controller::configs::{self, DynamicConfigs};
 use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::{ConfigResource, MetadataRecord};
-use crate::controller::{features, topics};
 use crate::telemetry::subscriptions;
 use kafka_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
@@ -21,6 +21,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
+use kafkarium_protocol::topic_names;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A refusal: the error code and the message.
@@ -140,7 +141,7 @@ fn resolve_resource(
     match kind {
         2 if name.is_empty() => Err((ErrorCode::InvalidRequest, "Default topic resources are not allowed.".to_owned())),
         2 => {
-            topics::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
+            topic_names::validate_name(name).map_err(|reason| (ErrorCode::InvalidTopicException, reason))?;
             if !draft.image.topic_ids.contains_key(name) {
                 let message = format!("The topic '{name}' does not exist.");
                 return Err((ErrorCode::UnknownTopicOrPartition, message));
@@ -268,7 +269,7 @@ fn validate_configs(
         }
         def.validate(value).map_err(|reason| (ErrorCode::InvalidConfig, reason))?;
     }
-    let has_elr = draft.image.feature(features::ELIGIBLE_LEADER_REPLICAS) >= 1;
+    let has_elr = draft.image.feature(ELIGIBLE_LEADER_REPLICAS) >= 1;
     let refused = |what: &str| Err((ErrorCode::InvalidConfig, format!("{what} while ELR is enabled.")));
     if has_elr && *resource != ConfigResource::Cluster && before.get(MIN_ISR) != after.get(MIN_ISR) {
         return refused("Broker-level min.insync.replicas cannot be altered");

@@ -10,9 +10,9 @@
 //! cannot use one. So it is fenced before the session timeout; [`RESTART_GRACE_DIVISOR`] explains why not at once.
 
 use crate::controller::damaged;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::{DecisionBuilder, PartitionSweep, SweepCause};
 use crate::controller::image::{BrokerImage, MetadataImage};
-use crate::controller::leaders::{self, PartitionSweep, SweepCause};
+use crate::controller::leaders::{self};
 use crate::controller::record::MetadataRecord;
 use crate::mutant::Mutant;
 use crate::observe::EventKind;

@@ -3,6 +3,7 @@
 //! Invariant: this release supports every finalized level; level 0 means "off".
 
 use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
 use kafka_protocol::messages::{UpdateFeaturesRequest, UpdateFeaturesResponse};
@@ -22,9 +23,6 @@ pub struct Feature {
     /// The level of a new cluster.
     pub initial: i16,
 }
-
-/// Eligible leader replicas (KIP-966).
-pub const ELIGIBLE_LEADER_REPLICAS: &str = "eligible.leader.replicas.version";
 
 /// Groups: 1 has the consumer protocol (KIP-848).
 pub const GROUP_VERSION: &str = "group.version";

@@ -1,7 +1,8 @@
 //! Features: the levels of a new cluster, and their changes.
 
-use crate::controller::features::{ELIGIBLE_LEADER_REPLICAS, FEATURES, METADATA_VERSION, STREAMS_VERSION};
+use crate::controller::features::{FEATURES, METADATA_VERSION, STREAMS_VERSION};
 use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::ConfigResource;
 use kafka_protocol::messages::UpdateFeaturesRequest;
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;

@@ -5,14 +5,13 @@
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
-use crate::controller::admin::AdminContext;
 use crate::controller::alter_configs::{ApiError, validate_topic_configs};
 use crate::controller::config_entries::{self, ConfigEntry};
-use crate::controller::configs;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::image::TopicImage;
 use crate::controller::placement::ReplicaPlacer;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
+use crate::controller::{AdminContext, configs};
 use crate::observe::{ElectionReason, EventKind};
 use crate::prng::Prng;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -27,6 +26,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
+use kafkarium_protocol::topic_names::{is_internal, validate_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Partitions that one request may create (`ReplicationControlManager.MAX_PARTITIONS_PER_BATCH`).
@@ -37,41 +37,8 @@ const STRICT_CREATE_TOPICS_FROM: i16 = 6;
 const STRICT_DELETE_TOPICS_FROM: i16 = 5;
 const STRICT_CREATE_PARTITIONS_FROM: i16 = 3;
 
-/// The longest name (`Topic.MAX_NAME_LENGTH`).
-const MAX_NAME_LENGTH: usize = 249;
-
 /// The metadata log's name, which no topic may have.
 const METADATA_TOPIC: &str = "__cluster_metadata";
-
-/// Whether a topic may have this name.
-///
-/// # Errors
-/// Kafka's message.
-pub fn validate_name(name: &str) -> Result<(), String> {
-    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
-    let reason = match name {
-        "" => "the empty string is not allowed".to_owned(),
-        "." | ".." => format!("'{name}' is not allowed"),
-        _ if name.len() > MAX_NAME_LENGTH => {
-            format!("the length of '{name}' is longer than the max allowed length {MAX_NAME_LENGTH}")
-        }
-        _ if !name.bytes().all(is_legal) => {
-            format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
-        }
-        _ => return Ok(()),
-    };
-    Err(format!("Topic name is invalid: {reason}"))
-}
-
-/// Whether a topic may have this name.
-pub fn is_valid_name(name: &str) -> bool {
-    validate_name(name).is_ok()
-}
-
-/// Whether a topic is Kafka's own.
-pub fn is_internal(name: &str) -> bool {
-    matches!(name, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
-}
 
 /// CreateTopics (key 19).
 pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRequest) -> CreateTopicsResponse {

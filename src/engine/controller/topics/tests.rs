@@ -2,7 +2,6 @@
 
 use crate::controller::harness::{ControllerHarness, ids};
 use crate::controller::record::{ConfigResource, MetadataRecord};
-use crate::controller::topics::{is_valid_name, validate_name};
 use crate::observe::EventKind;
 use kafka_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 use kafka_protocol::messages::create_topics_request::{
@@ -18,6 +17,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::topic_names::{is_valid_name, validate_name};
 use uuid::Uuid;
 
 fn name(text: &str) -> TopicName {

@@ -3,16 +3,16 @@
 
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, Rebalance};
-use crate::group::consumer::heartbeat::{self, ConsumerHeartbeat, HeartbeatResult, LEAVE_EPOCH};
+use crate::group::consumer::heartbeat::{self, HeartbeatResult, LEAVE_EPOCH};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::record::{ConsumerRecord, MemberState, Partitions};
 use crate::group::consumer::timers::{GroupTimers, MemberTimer};
-use crate::group::consumer::update::{ConsumerGroupUpdate, GroupEnv, GroupError};
+use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupEnv, GroupError};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinParams;
 use crate::group::membership::GroupProgress;
 use crate::group::record::GroupRecord;
-use crate::group::responses::{self, JoinResult, join_error_response, text};
+use crate::group::responses::{self, JoinResult, join_error_response};
 use crate::group::session::SyncParams;
 use crate::group::shard::GroupShard;
 use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
@@ -22,6 +22,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupHeartbeatResponse, LeaveGroupResponse, SyncGroupResponse};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::borrow::Cow;
 use std::sync::Arc;
 

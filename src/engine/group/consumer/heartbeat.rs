@@ -7,55 +7,17 @@
 //! Deviation from Kafka: a member that sends a heartbeat before it has taken over its new partitions has not revoked
 //! them (`is_taking_up`).
 
-use crate::access::login::ClientIdentity;
 use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::reconcile::difference;
 use crate::group::consumer::record::{
     ConsumerMember, ConsumerRecord, CurrentAssignment, MemberState, Partitions, iter_partitions,
 };
-use crate::group::consumer::update::{ConsumerGroupUpdate, GroupError};
+use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupError};
 use kafkarium_protocol::error::ErrorCode;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The epoch of a member that leaves for good.
 pub const LEAVE_EPOCH: i32 = -1;
-
-/// A ConsumerGroupHeartbeat request. `None` means unchanged.
-#[derive(Debug, Clone, Default)]
-pub struct ConsumerHeartbeat {
-    pub member: Arc<str>,
-    /// Its epoch: 0 to join, −1 to leave, −2 to leave temporarily.
-    pub epoch: i32,
-    /// Its `group.instance.id`, if it is a static member.
-    pub instance: Option<Arc<str>>,
-    pub rack: Option<Arc<str>>,
-    /// The rebalance timeout: how long it may take to revoke partitions, in milliseconds.
-    pub rebalance_timeout_ms: Option<i32>,
-    /// Names of topics.
-    pub topics: Option<BTreeSet<Arc<str>>>,
-    /// A regular expression for names of topics; empty to remove it.
-    pub regex: Option<Arc<str>>,
-    /// The requested assignor.
-    pub assignor: Option<Arc<str>>,
-    pub owned: Option<Partitions>,
-    pub client_id: Arc<str>,
-    pub client_host: Arc<str>,
-    /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
-}
-
-impl ConsumerHeartbeat {
-    /// Whether all fields are set, as when a member joins or a response may have been lost.
-    fn is_full(&self) -> bool {
-        self.rebalance_timeout_ms.is_some() && (self.topics.is_some() || self.regex.is_some()) && self.owned.is_some()
-    }
-
-    /// The owned partitions, if they are sent because they changed: then the member has received its assignment.
-    fn acknowledged(&self) -> Option<&Partitions> {
-        self.owned.as_ref().filter(|_| self.epoch > 0 && self.rebalance_timeout_ms.is_none())
-    }
-}
 
 /// The content of a heartbeat response.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 //! Deviation from Kafka: internal topics are subscribed to by name only.
 
 use crate::controller::image::MetadataImage;
-use crate::controller::topics::is_internal;
 use crate::pattern;
+use kafkarium_protocol::topic_names::is_internal;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -5,11 +5,11 @@
 //! epoch and computes target assignments, and each member moves to its target with its heartbeats.
 
 use crate::access::acl::Operation;
+use crate::access::login::ClientIdentity;
 use crate::access::rules::Authorizer;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
 use crate::group::consumer::assignor::{Assignor, MemberSpec};
-use crate::group::consumer::heartbeat::ConsumerHeartbeat;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::reconcile::ReconcileStep;
 use crate::group::consumer::record::{
@@ -24,6 +24,42 @@ use kafkarium_protocol::ids::TopicId;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// A ConsumerGroupHeartbeat request. `None` means unchanged.
+#[derive(Debug, Clone, Default)]
+pub struct ConsumerHeartbeat {
+    pub member: Arc<str>,
+    /// Its epoch: 0 to join, −1 to leave, −2 to leave temporarily.
+    pub epoch: i32,
+    /// Its `group.instance.id`, if it is a static member.
+    pub instance: Option<Arc<str>>,
+    pub rack: Option<Arc<str>>,
+    /// The rebalance timeout: how long it may take to revoke partitions, in milliseconds.
+    pub rebalance_timeout_ms: Option<i32>,
+    /// Names of topics.
+    pub topics: Option<BTreeSet<Arc<str>>>,
+    /// A regular expression for names of topics; empty to remove it.
+    pub regex: Option<Arc<str>>,
+    /// The requested assignor.
+    pub assignor: Option<Arc<str>>,
+    pub owned: Option<Partitions>,
+    pub client_id: Arc<str>,
+    pub client_host: Arc<str>,
+    /// The client, if its access is limited.
+    pub client: Option<Arc<ClientIdentity>>,
+}
+
+impl ConsumerHeartbeat {
+    /// Whether all fields are set, as when a member joins or a response may have been lost.
+    pub(super) fn is_full(&self) -> bool {
+        self.rebalance_timeout_ms.is_some() && (self.topics.is_some() || self.regex.is_some()) && self.owned.is_some()
+    }
+
+    /// The owned partitions, if they are sent because they changed: then the member has received its assignment.
+    pub(super) fn acknowledged(&self) -> Option<&Partitions> {
+        self.owned.as_ref().filter(|_| self.epoch > 0 && self.rebalance_timeout_ms.is_none())
+    }
+}
 
 /// An error for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,7 +8,6 @@ use crate::group::consumer::record::Partitions;
 use crate::group::consumer::timers::{GroupTimers, MemberTimer};
 use crate::group::consumer::update::GroupError;
 use crate::group::membership::GroupProgress;
-use crate::group::responses::text;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
@@ -19,6 +18,7 @@ use crate::time::Instant;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::sync::Arc;
 
 /// The part of a share group's state that is not in its records.

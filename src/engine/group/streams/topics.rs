@@ -10,13 +10,13 @@
 //! Copartitioned topics need the same number of partitions; repartition topics adapt to the others.
 
 use crate::controller::image::MetadataImage;
-use crate::controller::topics::{is_internal, is_valid_name};
 use crate::group::consumer::update::GroupError;
 use crate::group::image::metadata_hash;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{Subtopology, TopicInfo, Topology};
+use kafkarium_protocol::topic_names::{is_internal, is_valid_name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -84,18 +84,12 @@ impl Cluster {
         &mut self,
         request: m::ConsumerGroupHeartbeatRequest,
     ) -> m::ConsumerGroupHeartbeatResponse {
-        match self.request(1, Request::ConsumerGroupHeartbeat(request)) {
-            Response::ConsumerGroupHeartbeat(response) => response,
-            other => panic!("{other:?}"),
-        }
+        call!(self, ConsumerGroupHeartbeat, 1, request)
     }
 
     pub(super) fn consumer_describe(&mut self) -> m::consumer_group_describe_response::DescribedGroup {
         let describe = m::ConsumerGroupDescribeRequest::default().with_group_ids(vec![super::group()]);
-        match self.request(1, Request::ConsumerGroupDescribe(describe)) {
-            Response::ConsumerGroupDescribe(mut response) => response.groups.remove(0),
-            other => panic!("{other:?}"),
-        }
+        call!(self, ConsumerGroupDescribe, 1, describe).groups.remove(0)
     }
 
     fn consumer_state(&mut self) -> String {
@@ -239,9 +233,7 @@ fn invalid_heartbeats_are_rejected() {
     assert!(cluster.shards().all(|shard| shard.appended().group(GROUP).is_none()), "nothing came of it");
     let mut first = Consumer::new("").request();
     first.subscribed_topic_regex = None;
-    let Response::ConsumerGroupHeartbeat(old) = cluster.request(0, Request::ConsumerGroupHeartbeat(first)) else {
-        panic!("an answer")
-    };
+    let old = call!(cluster, ConsumerGroupHeartbeat, 0, first);
     assert_eq!(old.error_code, 0);
     assert!(old.member_id.is_some_and(|id| !id.is_empty()), "version 0 is given an id");
 }
@@ -420,7 +412,7 @@ fn an_administrator_removes_members() {
     };
     let members = vec![named("a", None), named("", Some("desk")), named("z", None), named("b", Some("desk"))];
     let leave = m::LeaveGroupRequest::default().with_group_id(super::group()).with_members(members);
-    let Response::LeaveGroup(response) = cluster.request(5, Request::LeaveGroup(leave)) else { panic!("an answer") };
+    let response = call!(cluster, LeaveGroup, 5, leave);
     let errors: Vec<ErrorCode> =
         response.members.iter().map(|response| ErrorCode::from_code(response.error_code)).collect();
     let unknown = ErrorCode::UnknownMemberId;
@@ -479,9 +471,7 @@ fn commit(cluster: &mut Cluster, version: i16, member: &str, epoch: i32, number:
         .with_member_id(text(member))
         .with_generation_id_or_member_epoch(epoch)
         .with_topics(vec![topic]);
-    let Response::OffsetCommit(response) = cluster.request(version, Request::OffsetCommit(commit)) else {
-        panic!("an answer")
-    };
+    let response = call!(cluster, OffsetCommit, version, commit);
     ErrorCode::from_code(response.topics[0].partitions[0].error_code)
 }
 
@@ -544,9 +534,7 @@ fn offsets_are_for_members_with_their_epochs() {
             .with_member_epoch(epoch)
             .with_topics(None);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]);
-        let Response::OffsetFetch(mut response) = cluster.request(9, Request::OffsetFetch(fetch)) else {
-            panic!("an answer")
-        };
+        let mut response = call!(cluster, OffsetFetch, 9, fetch);
         let group = response.groups.remove(0);
         (ErrorCode::from_code(group.error_code), group.topics.len())
     };
@@ -565,7 +553,7 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
         let list = m::ListGroupsRequest::default()
             .with_types_filter(types.iter().map(|kind| text(kind)).collect())
             .with_states_filter(states.iter().map(|state| text(state)).collect());
-        let Response::ListGroups(response) = cluster.request(5, Request::ListGroups(list)) else { panic!("an answer") };
+        let response = call!(cluster, ListGroups, 5, list);
         response.groups.iter().map(|group| (group.group_type.to_string(), group.group_state.to_string())).collect()
     };
     let all: Vec<(String, String)> = list(&[], &[]);
@@ -574,25 +562,19 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
     assert_eq!(list(&["classic"], &[]), []);
     assert_eq!(list(&[], &["Empty"]), []);
     let describe = m::DescribeGroupsRequest::default().with_groups(vec![super::group()]);
-    let Response::DescribeGroups(reply) = cluster.request(6, Request::DescribeGroups(describe)) else {
-        panic!("an answer")
-    };
+    let reply = call!(cluster, DescribeGroups, 6, describe);
     assert_eq!(reply.groups[0].error_code, ErrorCode::GroupIdNotFound.code());
     assert_eq!(reply.groups[0].error_message.as_deref(), Some("Group billing is not a classic group."));
     let mut delete = || {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
-        let Response::DeleteGroups(response) = cluster.request(2, Request::DeleteGroups(delete)) else {
-            panic!("an answer")
-        };
+        let response = call!(cluster, DeleteGroups, 2, delete);
         ErrorCode::from_code(response.results[0].error_code)
     };
     assert_eq!(delete(), ErrorCode::NonEmptyGroup);
     assert_eq!(a.leave(&mut cluster, -1), ErrorCode::None);
     let mut delete = || {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
-        let Response::DeleteGroups(response) = cluster.request(2, Request::DeleteGroups(delete)) else {
-            panic!("an answer")
-        };
+        let response = call!(cluster, DeleteGroups, 2, delete);
         ErrorCode::from_code(response.results[0].error_code)
     };
     assert_eq!(delete(), ErrorCode::None);
@@ -620,10 +602,7 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
         .with_resource_name(text(GROUP))
         .with_configs(configs.to_vec());
     let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    let Response::IncrementalAlterConfigs(response) = cluster.request(1, Request::IncrementalAlterConfigs(request))
-    else {
-        panic!("an answer")
-    };
+    let response = call!(cluster, IncrementalAlterConfigs, 1, request);
     assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
 
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::None);
@@ -634,9 +613,7 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
     assert_eq!(a.heartbeat(&mut cluster), ErrorCode::UnknownMemberId, "after it");
 
     let request = m::ListConfigResourcesRequest::default().with_resource_types(vec![32]);
-    let Response::ListConfigResources(response) = cluster.request(1, Request::ListConfigResources(request)) else {
-        panic!("an answer")
-    };
+    let response = call!(cluster, ListConfigResources, 1, request);
     let names: Vec<&str> = response.config_resources.iter().map(|one| one.resource_name.as_str()).collect();
     assert_eq!(names, [GROUP]);
 }

@@ -4,7 +4,7 @@ use super::{Cluster, text};
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
-use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 
 fn error_code(response: &m::JoinGroupResponse) -> ErrorCode {
@@ -22,10 +22,7 @@ fn leave(cluster: &mut Cluster, version: i16, member: &str) -> m::LeaveGroupResp
     } else {
         leave.member_id = text(member);
     }
-    match cluster.request(version, Request::LeaveGroup(leave)) {
-        Response::LeaveGroup(response) => response,
-        other => panic!("{other:?}"),
-    }
+    call!(cluster, LeaveGroup, version, leave)
 }
 
 #[test]
@@ -254,7 +251,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
             .with_member_id(old.member_id)
             .with_generation_id(1)
             .with_group_instance_id(Some(text("i")));
-        let Response::Heartbeat(fenced) = cluster.request(4, Request::Heartbeat(beat)) else { panic!("an answer") };
+        let fenced = call!(cluster, Heartbeat, 4, beat);
         assert_eq!(fenced.error_code, ErrorCode::FencedInstanceId.code());
         let cluster = cluster.assert_replay_equals_live();
         assert_eq!(cluster.shards().flat_map(|shard| shard.groups()).count(), 1);

@@ -6,7 +6,6 @@ use crate::config::MigrationPolicy;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
-use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 
@@ -46,10 +45,7 @@ fn rejoin(cluster: &mut Cluster, member: &str) -> (i32, Vec<i32>) {
 fn leave(cluster: &mut Cluster, member: &str) -> ErrorCode {
     let members = vec![MemberIdentity::default().with_member_id(text(member))];
     let leave = m::LeaveGroupRequest::default().with_group_id(super::group()).with_members(members);
-    match cluster.request(5, Request::LeaveGroup(leave)) {
-        Response::LeaveGroup(response) => ErrorCode::from_code(response.members[0].error_code),
-        other => panic!("{other:?}"),
-    }
+    ErrorCode::from_code(call!(cluster, LeaveGroup, 5, leave).members[0].error_code)
 }
 
 #[test]

@@ -13,7 +13,7 @@ use crate::broker::Broker;
 use crate::config::ClusterConfig;
 use crate::group::OFFSETS_TOPIC;
 use crate::group::shard::GroupShard;
-use crate::test_cluster::{BrokerFixture, TOPIC, TestCluster, text};
+use crate::test_cluster::{BrokerFixture, TOPIC, TestCluster};
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -21,6 +21,7 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
+use kafkarium_protocol::messages::text;
 
 const ME: BrokerId = BrokerId(1);
 const GROUP: &str = "billing";
@@ -181,18 +182,12 @@ impl Cluster {
             .with_group_id(group())
             .with_member_id(text(member))
             .with_generation_id(generation);
-        match self.request(4, Request::Heartbeat(beat)) {
-            Response::Heartbeat(response) => ErrorCode::from_code(response.error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(self, Heartbeat, 4, beat).error_code)
     }
 
     fn describe(&mut self) -> m::describe_groups_response::DescribedGroup {
         let describe = m::DescribeGroupsRequest::default().with_groups(vec![group()]);
-        match self.request(5, Request::DescribeGroups(describe)) {
-            Response::DescribeGroups(mut response) => response.groups.remove(0),
-            other => panic!("{other:?}"),
-        }
+        call!(self, DescribeGroups, 5, describe).groups.remove(0)
     }
 
     /// Two members in a stable group: their ids, the leader first.
@@ -246,9 +241,7 @@ fn clients_can_only_delete_the_internal_topic() {
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))
         .with_count(9);
     let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);
-    let Response::CreatePartitions(grown) = cluster.request(3, Request::CreatePartitions(grow)) else {
-        panic!("an answer")
-    };
+    let grown = call!(cluster, CreatePartitions, 3, grow);
     assert_eq!(grown.results[0].error_code, ErrorCode::InvalidTopicException.code());
     let batch = kafkarium_protocol::records::BatchBuilder::new().value(1, b"mine").build().expect("a batch");
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch.to_bytes()));
@@ -256,13 +249,11 @@ fn clients_can_only_delete_the_internal_topic() {
         .with_name(m::TopicName(text(OFFSETS_TOPIC)))
         .with_partition_data(vec![data]);
     let produce = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![data]);
-    let Response::Produce(produced) = cluster.request(9, Request::Produce(produce)) else { panic!("an answer") };
+    let produced = call!(cluster, Produce, 9, produce);
     let error = produced.responses[0].partition_responses[0].error_code;
     assert_eq!(error, ErrorCode::InvalidTopicException.code());
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(OFFSETS_TOPIC))]);
-    let Response::DeleteTopics(deleted) = cluster.request(5, Request::DeleteTopics(delete)) else {
-        panic!("an answer")
-    };
+    let deleted = call!(cluster, DeleteTopics, 5, delete);
     assert_eq!(deleted.responses[0].error_code, 0);
     assert!(cluster.broker().image().topic_by_name(OFFSETS_TOPIC).is_none());
     cluster.find_coordinator();

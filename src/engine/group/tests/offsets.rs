@@ -48,18 +48,12 @@ impl Cluster {
         let topic =
             OffsetFetchRequestTopic::default().with_name(m::TopicName(text(TOPIC))).with_partition_indexes(vec![0]);
         let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(vec![topic]));
-        match self.request(1, Request::OffsetFetch(fetch)) {
-            Response::OffsetFetch(response) => response.topics[0].partitions[0].committed_offset,
-            other => panic!("{other:?}"),
-        }
+        call!(self, OffsetFetch, 1, fetch).topics[0].partitions[0].committed_offset
     }
 
     fn delete_group(&mut self) -> ErrorCode {
         let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![group()]);
-        match self.request(2, Request::DeleteGroups(delete)) {
-            Response::DeleteGroups(response) => ErrorCode::from_code(response.results[0].error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(self, DeleteGroups, 2, delete).results[0].error_code)
     }
 
     fn delete_offset(&mut self) -> (ErrorCode, Option<ErrorCode>) {
@@ -106,7 +100,7 @@ fn every_version_commits_and_fetches() {
         } else {
             fetch.topics = None;
         }
-        let Response::OffsetFetch(response) = cluster.request(version, Request::OffsetFetch(fetch)) else { panic!() };
+        let response = call!(cluster, OffsetFetch, version, fetch);
         let partition = &response.topics[0].partitions[0];
         assert_eq!((partition.committed_offset, partition.metadata.as_deref()), (9, Some("note")));
     }
@@ -116,7 +110,7 @@ fn every_version_commits_and_fetches() {
         let some = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
         let all = OffsetFetchRequestGroup::default().with_group_id(m::GroupId(text("nobody"))).with_topics(None);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![some, all]);
-        let Response::OffsetFetch(response) = cluster.request(version, Request::OffsetFetch(fetch)) else { panic!() };
+        let response = call!(cluster, OffsetFetch, version, fetch);
         let offsets: Vec<i64> =
             response.groups[0].topics[0].partitions.iter().map(|partition| partition.committed_offset).collect();
         assert_eq!((offsets, response.groups[1].topics.len()), (vec![9, -1], 0));
@@ -246,7 +240,7 @@ fn a_stalled_coordinator_returns_no_offsets_until_its_metadata_is_current() {
     let topics =
         vec![OffsetFetchRequestTopic::default().with_name(m::TopicName(text(TOPIC))).with_partition_indexes(vec![0])];
     let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(topics));
-    let Response::OffsetFetch(response) = cluster.request(2, Request::OffsetFetch(fetch)) else { panic!() };
+    let response = call!(cluster, OffsetFetch, 2, fetch);
     assert_eq!(response.error_code, ErrorCode::CoordinatorLoadInProgress.code());
     cluster.advance(100);
     assert_eq!(cluster.fetch_offset(), 7);
@@ -256,25 +250,17 @@ fn a_stalled_coordinator_returns_no_offsets_until_its_metadata_is_current() {
 fn a_group_with_an_empty_id_has_offsets_and_no_members() {
     let mut cluster = Cluster::new();
     let nameless = m::GroupId(text(""));
-    let Response::FindCoordinator(found) = cluster.request(
-        6,
-        Request::FindCoordinator(m::FindCoordinatorRequest::default().with_coordinator_keys(vec![text("")])),
-    ) else {
-        panic!("an answer")
-    };
+    let found =
+        call!(cluster, FindCoordinator, 6, m::FindCoordinatorRequest::default().with_coordinator_keys(vec![text("")]));
     assert_eq!((found.coordinators[0].error_code, found.coordinators[0].node_id.0), (0, 1));
     let commit = commit(TOPIC, 5, "", -1).with_group_id(nameless.clone());
-    let Response::OffsetCommit(response) = cluster.request(8, Request::OffsetCommit(commit)) else {
-        panic!("an answer")
-    };
+    let response = call!(cluster, OffsetCommit, 8, commit);
     assert_eq!(response.topics[0].partitions[0].error_code, 0);
     let describe = m::DescribeGroupsRequest::default().with_groups(vec![nameless.clone()]);
-    let Response::DescribeGroups(reply) = cluster.request(5, Request::DescribeGroups(describe)) else {
-        panic!("an answer")
-    };
+    let reply = call!(cluster, DescribeGroups, 5, describe);
     assert_eq!((reply.groups[0].error_code, &*reply.groups[0].group_state), (0, "Empty"));
     let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![nameless]);
-    let Response::DeleteGroups(reply) = cluster.request(2, Request::DeleteGroups(delete)) else { panic!("an answer") };
+    let reply = call!(cluster, DeleteGroups, 2, delete);
     assert_eq!(reply.results[0].error_code, 0);
 }
 
@@ -287,9 +273,7 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
         let mut commit = commit(TOPIC, 7, "", -1);
         commit.topics[0].name = id_to_name(id);
         commit.topics[0].partitions[0].partition_index = number;
-        let Response::OffsetCommit(response) = cluster.request(10, Request::OffsetCommit(commit)) else {
-            panic!("an answer")
-        };
+        let response = call!(cluster, OffsetCommit, 10, commit);
         assert_eq!(response.topics[0].name, id_to_name(id));
         ErrorCode::from_code(response.topics[0].partitions[0].error_code)
     };
@@ -301,9 +285,7 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
         let requested = requested.map(|ids| ids.into_iter().map(topic).collect());
         let group = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(requested);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]);
-        let Response::OffsetFetch(mut response) = cluster.request(10, Request::OffsetFetch(fetch)) else {
-            panic!("an answer")
-        };
+        let mut response = call!(cluster, OffsetFetch, 10, fetch);
         let topics = response.groups.remove(0).topics.into_iter();
         let results = topics.map(|topic| {
             let one = &topic.partitions[0];
@@ -321,7 +303,7 @@ fn a_group_that_is_named_twice_is_deleted_and_reported_once() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.commit(8, 1, "", -1), ErrorCode::None);
     let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![group(), group()]);
-    let Response::DeleteGroups(response) = cluster.request(2, Request::DeleteGroups(delete)) else { panic!() };
+    let response = call!(cluster, DeleteGroups, 2, delete);
     assert_eq!(response.results.iter().map(|result| result.error_code).collect::<Vec<_>>(), [0]);
 }
 
@@ -335,7 +317,7 @@ fn offsets_of_partitions_that_do_not_exist_are_not_deleted() {
         .with_name(m::TopicName(text(TOPIC)))
         .with_partitions(vec![partition(0), partition(9)]);
     let delete = m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![topic]);
-    let Response::OffsetDelete(response) = cluster.request(0, Request::OffsetDelete(delete)) else { panic!() };
+    let response = call!(cluster, OffsetDelete, 0, delete);
     let errors = response.topics[0].partitions.iter().map(|one| ErrorCode::from_code(one.error_code));
     assert_eq!(errors.collect::<Vec<_>>(), [ErrorCode::None, ErrorCode::UnknownTopicOrPartition]);
 }

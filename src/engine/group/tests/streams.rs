@@ -2,7 +2,6 @@
 
 use super::{Cluster, GROUP, TOPIC, text};
 use kafka_protocol::messages as m;
-use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{KeyValue, Subtopology, TaskIds, TopicInfo, Topology};
 use kafkarium_protocol::messages::{
@@ -92,10 +91,7 @@ fn task_names(tasks: &[TaskIds]) -> Vec<String> {
 }
 
 fn send_heartbeat(cluster: &mut Cluster, request: StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
-    match cluster.request(0, Request::StreamsGroupHeartbeat(request)) {
-        Response::StreamsGroupHeartbeat(response) => response,
-        other => panic!("{other:?}"),
-    }
+    call!(cluster, StreamsGroupHeartbeat, 0, request)
 }
 
 fn error(response: &StreamsGroupHeartbeatResponse) -> ErrorCode {
@@ -104,10 +100,7 @@ fn error(response: &StreamsGroupHeartbeatResponse) -> ErrorCode {
 
 fn state(cluster: &mut Cluster) -> String {
     let describe = StreamsGroupDescribeRequest { group_ids: vec![text(GROUP)], include_authorized_operations: false };
-    match cluster.request(0, Request::StreamsGroupDescribe(describe)) {
-        Response::StreamsGroupDescribe(response) => response.groups[0].group_state.to_string(),
-        other => panic!("{other:?}"),
-    }
+    call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].group_state.to_string()
 }
 
 /// A member that has all tasks.
@@ -254,21 +247,16 @@ fn only_members_commit_and_the_group_is_listed_by_its_type() {
             .with_member_id(text(member))
             .with_generation_id_or_member_epoch(epoch)
             .with_topics(vec![topic]);
-        match cluster.request(9, Request::OffsetCommit(commit)) {
-            Response::OffsetCommit(response) => ErrorCode::from_code(response.topics[0].partitions[0].error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(cluster, OffsetCommit, 9, commit).topics[0].partitions[0].error_code)
     };
     assert_eq!(commit("a", first.epoch, &mut cluster), ErrorCode::None);
     assert_eq!(commit("a", first.epoch - 1, &mut cluster), ErrorCode::StaleMemberEpoch);
     assert_eq!(commit("b", first.epoch, &mut cluster), ErrorCode::UnknownMemberId);
     let list = m::ListGroupsRequest::default().with_types_filter(vec![text("streams")]);
-    let Response::ListGroups(listed) = cluster.request(5, Request::ListGroups(list)) else { panic!("an answer") };
+    let listed = call!(cluster, ListGroups, 5, list);
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Stable"));
     let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
-    let Response::DeleteGroups(deleted) = cluster.request(2, Request::DeleteGroups(delete)) else {
-        panic!("an answer")
-    };
+    let deleted = call!(cluster, DeleteGroups, 2, delete);
     assert_eq!(deleted.results[0].error_code, ErrorCode::NonEmptyGroup.code());
 }
 
@@ -282,10 +270,7 @@ fn members_of_other_group_types_are_rejected() {
             .with_group_id(m::GroupId(text(group)))
             .with_member_id(text("s"))
             .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]));
-        match cluster.request(1, Request::ShareGroupHeartbeat(beat)) {
-            Response::ShareGroupHeartbeat(response) => ErrorCode::from_code(response.error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(cluster, ShareGroupHeartbeat, 1, beat).error_code)
     };
     assert_eq!(join(&mut cluster, GROUP), ErrorCode::GroupIdNotFound);
     assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::None);
@@ -300,7 +285,7 @@ fn members_of_other_group_types_are_rejected() {
         .with_group_id(m::GroupId(text("shared")))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
-    let Response::OffsetCommit(committed) = cluster.request(9, Request::OffsetCommit(commit)) else { panic!() };
+    let committed = call!(cluster, OffsetCommit, 9, commit);
     assert_eq!(committed.topics[0].partitions[0].error_code, ErrorCode::GroupIdNotFound.code());
     let fetch = |cluster: &mut Cluster, group: &str, member: Option<&str>, epoch| {
         let requested = m::offset_fetch_request::OffsetFetchRequestGroup::default()
@@ -309,10 +294,7 @@ fn members_of_other_group_types_are_rejected() {
             .with_member_epoch(epoch)
             .with_topics(None);
         let request = m::OffsetFetchRequest::default().with_groups(vec![requested]);
-        match cluster.request(9, Request::OffsetFetch(request)) {
-            Response::OffsetFetch(reply) => ErrorCode::from_code(reply.groups[0].error_code),
-            other => panic!("{other:?}"),
-        }
+        ErrorCode::from_code(call!(cluster, OffsetFetch, 9, request).groups[0].error_code)
     };
     assert_eq!(fetch(&mut cluster, "shared", None, -1), ErrorCode::GroupIdNotFound);
     assert_eq!(fetch(&mut cluster, GROUP, None, -1), ErrorCode::None);

@@ -4,7 +4,7 @@
 mod failover;
 mod offsets;
 
-use crate::test_cluster::{TOPIC, text};
+use crate::test_cluster::TOPIC;
 use crate::txn::tests::world::World;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request as configs;
@@ -12,6 +12,7 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId, TopicId};
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::sync::Arc;
 
@@ -46,8 +47,7 @@ impl Member {
 
     fn heartbeat(&mut self, world: &mut World) -> ErrorCode {
         let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
-        let response = world.request(coordinator, 1, Request::ShareGroupHeartbeat(self.heartbeat_request()));
-        let Response::ShareGroupHeartbeat(response) = response else { panic!("another API") };
+        let response = call!(world => coordinator, ShareGroupHeartbeat, 1, self.heartbeat_request());
         if response.error_code != 0 {
             return ErrorCode::from_code(response.error_code);
         }
@@ -153,10 +153,7 @@ impl World {
             .with_resource_name(text(GROUP))
             .with_configs(vec![config]);
         let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-        let Response::IncrementalAlterConfigs(response) = self.request(1, 1, Request::IncrementalAlterConfigs(request))
-        else {
-            panic!("another API")
-        };
+        let response = call!(self => 1, IncrementalAlterConfigs, 1, request);
         assert_eq!(response.responses[0].error_code, 0, "{:?}", response.responses[0].error_message);
         self.advance(200);
     }
@@ -166,9 +163,7 @@ impl World {
             let request =
                 m::FindCoordinatorRequest::default().with_key_type(kind).with_coordinator_keys(vec![text(key)]);
             let broker = self.alive()[0];
-            let Response::FindCoordinator(response) = self.request(broker, 6, Request::FindCoordinator(request)) else {
-                panic!("another API")
-            };
+            let response = call!(self => broker, FindCoordinator, 6, request);
             if response.coordinators[0].error_code == 0 {
                 return response.coordinators[0].node_id.0;
             }
@@ -187,9 +182,7 @@ impl World {
             .with_partition_data(vec![data]);
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(5_000).with_topic_data(vec![data]);
         let leader = self.leader(TOPIC, number);
-        let Response::Produce(response) = self.request(leader, 9, Request::Produce(request)) else {
-            panic!("another API")
-        };
+        let response = call!(self => leader, Produce, 9, request);
         assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     }
 }
@@ -262,7 +255,7 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
         .with_member_id(Some(text("a")))
         .with_share_session_epoch(-1)
         .with_topics(vec![topic]);
-    let Response::ShareAcknowledge(response) = world.request(1, 2, Request::ShareAcknowledge(last)) else { panic!() };
+    let response = call!(world => 1, ShareAcknowledge, 2, last);
     assert_eq!((response.error_code, response.responses[0].partitions[0].error_code), (0, 0));
     assert_eq!(kafkarium_protocol::newer_versions::LOCK_TIMEOUT.get(&response.unknown_tagged_fields), 5_000);
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(1, 1, 2)], "delivered in vain");
@@ -281,9 +274,7 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
         .with_group_id(Some(m::GroupId(text(GROUP))))
         .with_member_id(Some(text("a")))
         .with_share_session_epoch(1);
-    let Response::ShareAcknowledge(response) = world.request(1, 2, Request::ShareAcknowledge(nothing)) else {
-        panic!()
-    };
+    let response = call!(world => 1, ShareAcknowledge, 2, nothing);
     assert_eq!(response.error_code, 0);
     world.close(1, 2);
     world.connection = ConnectionId(3);
@@ -298,16 +289,14 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
     let mut a = Member::new("a");
     a.join(&mut world);
     let list = m::ListGroupsRequest::default().with_types_filter(vec![text("share")]);
-    let Response::ListGroups(response) = world.request(1, 5, Request::ListGroups(list)) else { panic!("another API") };
+    let response = call!(world => 1, ListGroups, 5, list);
     let listed = &response.groups[0];
     assert_eq!(
         (listed.group_type.as_str(), listed.group_state.as_str(), response.groups.len()),
         ("share", "Stable", 1)
     );
     let describe = m::ShareGroupDescribeRequest::default().with_group_ids(vec![m::GroupId(text(GROUP))]);
-    let Response::ShareGroupDescribe(response) = world.request(1, 1, Request::ShareGroupDescribe(describe)) else {
-        panic!()
-    };
+    let response = call!(world => 1, ShareGroupDescribe, 1, describe);
     let member = &response.groups[0].members[0];
     assert_eq!((member.member_id.as_str(), member.member_epoch), ("a", a.epoch));
     assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1]);
@@ -317,9 +306,7 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
         .with_rebalance_timeout_ms(1_000)
         .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]))
         .with_topic_partitions(Some(Vec::new()));
-    let Response::ConsumerGroupHeartbeat(response) = world.request(1, 1, Request::ConsumerGroupHeartbeat(beat)) else {
-        panic!()
-    };
+    let response = call!(world => 1, ConsumerGroupHeartbeat, 1, beat);
     assert_eq!(response.error_code, ErrorCode::GroupIdNotFound.code());
     // A silent member is out, and its group can be deleted.
     assert_eq!(world.delete_group(), ErrorCode::NonEmptyGroup);

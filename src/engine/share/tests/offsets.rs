@@ -1,11 +1,11 @@
 //! Tests requests for the offsets of a share group, and changes of them while it has no members.
 
 use super::{GROUP, GROUP_KEY_TYPE, Member, TOPIC};
-use crate::test_cluster::text;
 use crate::txn::tests::world::World;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::newer_versions::LAG;
 
 impl World {
@@ -16,11 +16,7 @@ impl World {
             .with_topics(None);
         let request = m::DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
-        let Response::DescribeShareGroupOffsets(response) =
-            self.request(coordinator, 1, Request::DescribeShareGroupOffsets(request))
-        else {
-            panic!("another API")
-        };
+        let response = call!(self => coordinator, DescribeShareGroupOffsets, 1, request);
         assert_eq!(response.groups[0].error_code, 0);
         let partitions = response.groups[0].topics.iter().flat_map(|topic| &topic.partitions);
         let of = |one: &m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition| {
@@ -101,11 +97,7 @@ fn offsets_are_described_set_and_deleted() {
     let request =
         m::DeleteShareGroupOffsetsRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
     let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
-    let Response::DeleteShareGroupOffsets(response) =
-        world.request(coordinator, 0, Request::DeleteShareGroupOffsets(request))
-    else {
-        panic!("another API")
-    };
+    let response = call!(world => coordinator, DeleteShareGroupOffsets, 0, request);
     assert_eq!((response.error_code, response.responses[0].error_code), (0, 0));
     assert_eq!(world.offsets(), []);
     let mut c = Member::new("c");

@@ -42,9 +42,7 @@ fn the_next_coordinator_finishes_what_was_decided() {
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
         world.fixture.lose_markers = true;
-        let Response::EndTxn(response) = world.request(coordinator, 5, Request::EndTxn(end)) else {
-            panic!("an answer")
-        };
+        let response = call!(world => coordinator, EndTxn, 5, end);
         assert_eq!(response.error_code, 0);
         assert!(world.status().is_prepared());
         world.kill(coordinator);
@@ -99,9 +97,7 @@ fn read_committed_gets_the_end_offset_while_a_transaction_of_an_older_epoch_is_o
         .with_replica_id(m::BrokerId(-1))
         .with_isolation_level(1)
         .with_topics(vec![topic]);
-    let Response::ListOffsets(response) = world.request(leader, 7, Request::ListOffsets(request)) else {
-        panic!("an answer")
-    };
+    let response = call!(world => leader, ListOffsets, 7, request);
     let found = &response.topics[0].partitions[0];
     assert_eq!((error(found.error_code), found.offset), (ErrorCode::None, 0));
 }
@@ -121,9 +117,7 @@ fn the_marker_of_a_coordinator_that_was_replaced_is_refused() {
             .with_coordinator_epoch(coordinator_epoch)
             .with_topics(vec![topic]);
         let request = m::WriteTxnMarkersRequest::default().with_markers(vec![marker]);
-        let Response::WriteTxnMarkers(response) = world.request(1, 1, Request::WriteTxnMarkers(request)) else {
-            panic!("an answer")
-        };
+        let response = call!(world => 1, WriteTxnMarkers, 1, request);
         let results = &response.markers[0].topics[0].partitions;
         assert_eq!(error(results[1].error_code), ErrorCode::UnknownTopicOrPartition);
         error(results[0].error_code)

@@ -6,7 +6,7 @@ mod offsets;
 mod random;
 pub(crate) mod world;
 
-use crate::test_cluster::{TOPIC, text};
+use crate::test_cluster::TOPIC;
 use crate::txn::coordinator_of;
 use crate::txn::metadata::TransactionStatus;
 use kafka_protocol::messages as m;
@@ -14,6 +14,7 @@ use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnT
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use world::{FAKE_PEER, World};
 
@@ -40,9 +41,7 @@ impl World {
         for _ in 0..100 {
             let any = self.alive()[0];
             let find = m::FindCoordinatorRequest::default().with_key(text(ID)).with_key_type(1);
-            let Response::FindCoordinator(found) = self.request(any, 3, Request::FindCoordinator(find)) else {
-                panic!("an answer")
-            };
+            let found = call!(self => any, FindCoordinator, 3, find);
             let known = coordinator_of(self.image(), ID).map(|broker| broker.0);
             if found.error_code == 0 && known.is_some_and(|known| self.alive().contains(&known)) {
                 return known.expect("just seen");
@@ -60,9 +59,7 @@ impl World {
             .with_transaction_timeout_ms(self.fixture.transaction_timeout_ms)
             .with_producer_id(m::ProducerId(given.id))
             .with_producer_epoch(given.epoch);
-        let Response::InitProducerId(response) = self.request(coordinator, 4, Request::InitProducerId(init)) else {
-            panic!("an answer")
-        };
+        let response = call!(self => coordinator, InitProducerId, 4, init);
         match response.error_code {
             0 => Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch }),
             code => Err(error(code)),
@@ -116,9 +113,7 @@ impl World {
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(commits);
-        let Response::EndTxn(response) = self.request(coordinator, version, Request::EndTxn(end)) else {
-            panic!("an answer")
-        };
+        let response = call!(self => coordinator, EndTxn, version, end);
         (error(response.error_code), Producer { id: response.producer_id.0, epoch: response.producer_epoch })
     }
 
@@ -169,7 +164,7 @@ impl World {
             .with_isolation_level(1)
             .with_session_epoch(-1)
             .with_topics(vec![requested]);
-        let Response::Fetch(response) = self.request(leader, 11, Request::Fetch(fetch)) else { panic!("an answer") };
+        let response = call!(self => leader, Fetch, 11, fetch);
         let part = &response.topics[0].partitions[0];
         assert!(part.error.is_none(), "{:?}", part.error);
         let mut aborted = part.aborted.clone().unwrap_or_default();
@@ -364,9 +359,7 @@ fn transactions_are_listed_and_described() {
     assert_eq!(world.add_partitions(producer, &[1]), ErrorCode::None);
     let describe = m::DescribeTransactionsRequest::default()
         .with_transactional_ids(vec![transactional_id(), m::TransactionalId(text("nobody"))]);
-    let Response::DescribeTransactions(response) = world.request(1, 0, Request::DescribeTransactions(describe)) else {
-        panic!("an answer")
-    };
+    let response = call!(world => 1, DescribeTransactions, 0, describe);
     let one = &response.transaction_states[0];
     assert_eq!(
         (&*one.transaction_state, one.producer_id.0, one.transaction_timeout_ms),
@@ -375,9 +368,7 @@ fn transactions_are_listed_and_described() {
     assert_eq!((one.topics[0].topic.as_str(), &one.topics[0].partitions[..]), (TOPIC, &[1][..]));
     assert_eq!(error(response.transaction_states[1].error_code), ErrorCode::TransactionalIdNotFound);
     let list = |world: &mut World, request: m::ListTransactionsRequest| {
-        let Response::ListTransactions(response) = world.request(1, 2, Request::ListTransactions(request)) else {
-            panic!("an answer")
-        };
+        let response = call!(world => 1, ListTransactions, 2, request);
         let ids = response.transaction_states.iter().map(|state| state.transactional_id.to_string());
         (ids.collect::<Vec<_>>(), response.unknown_state_filters.len())
     };
@@ -391,8 +382,6 @@ fn transactions_are_listed_and_described() {
     let named = |pattern: &str| all().with_transactional_id_pattern(Some(text(pattern)));
     assert_eq!(list(&mut world, named("other|pay[a-z]*-?[0-9]*")), (ours, 0));
     assert_eq!(list(&mut world, named("pa")), (vec![], 0));
-    let Response::ListTransactions(response) = world.request(1, 2, Request::ListTransactions(named("pay("))) else {
-        panic!("an answer")
-    };
+    let response = call!(world => 1, ListTransactions, 2, named("pay("));
     assert_eq!(error(response.error_code), ErrorCode::InvalidRegularExpression);
 }

@@ -35,10 +35,7 @@ impl World {
             .with_producer_epoch(producer.epoch)
             .with_generation_id(-1)
             .with_topics(vec![topic]);
-        let Response::TxnOffsetCommit(response) = self.request(coordinator, version, Request::TxnOffsetCommit(commit))
-        else {
-            panic!("an answer")
-        };
+        let response = call!(self => coordinator, TxnOffsetCommit, version, commit);
         error(response.topics[0].partitions[0].error_code)
     }
 
@@ -49,9 +46,7 @@ impl World {
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_group_id(m::GroupId(text(GROUP)));
-        let Response::AddOffsetsToTxn(response) = self.request(coordinator, 3, Request::AddOffsetsToTxn(add)) else {
-            panic!("an answer")
-        };
+        let response = call!(self => coordinator, AddOffsetsToTxn, 3, add);
         error(response.error_code)
     }
 
@@ -64,9 +59,7 @@ impl World {
             .with_group_id(m::GroupId(text(GROUP)))
             .with_topics(Some(vec![topic]));
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(require_stable);
-        let Response::OffsetFetch(response) = self.request(coordinator, 8, Request::OffsetFetch(fetch)) else {
-            panic!("an answer")
-        };
+        let response = call!(self => coordinator, OffsetFetch, 8, fetch);
         let partition = &response.groups[0].topics[0].partitions[0];
         match partition.error_code {
             0 => Ok(partition.committed_offset),
@@ -172,9 +165,7 @@ fn an_offset_that_was_deleted_does_not_come_back_with_its_transaction() {
         .with_name(m::TopicName(text(TOPIC)))
         .with_partitions(vec![partition]);
     let delete = m::OffsetDeleteRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
-    let Response::OffsetDelete(response) = world.request(coordinator, 0, Request::OffsetDelete(delete)) else {
-        panic!("an answer")
-    };
+    let response = call!(world => coordinator, OffsetDelete, 0, delete);
     assert_eq!((response.error_code, response.topics[0].partitions[0].error_code), (0, 0));
     assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
     world.wait_for_markers();
@@ -194,18 +185,14 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     world.kill(dead);
     let any = world.alive()[0];
     let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(TOPIC))]);
-    let Response::DeleteTopics(response) = world.request(any, 5, Request::DeleteTopics(delete)) else {
-        panic!("an answer")
-    };
+    let response = call!(world => any, DeleteTopics, 5, delete);
     assert_eq!(response.responses[0].error_code, 0);
     let created = m::create_topics_request::CreatableTopic::default()
         .with_name(m::TopicName(text(TOPIC)))
         .with_num_partitions(2)
         .with_replication_factor(2);
     let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
-    let Response::CreateTopics(response) = world.request(any, 7, Request::CreateTopics(create)) else {
-        panic!("an answer")
-    };
+    let response = call!(world => any, CreateTopics, 7, create);
     assert_eq!(response.topics[0].error_code, 0);
     let leader = |world: &World| group::coordinator_of(world.image(), GROUP).map(|broker| broker.0);
     assert_eq!(leader(&world), Some(dead), "nobody has taken over yet");
