@@ -24,6 +24,7 @@ pub mod transaction;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
 
 /// The receiver of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,6 +76,32 @@ impl Output {
     /// Adds a timer. The earliest one counts.
     pub fn wake_at(&mut self, at_ms: u64) {
         self.wake_at_ms = Some(self.wake_at_ms.map_or(at_ms, |earlier| earlier.min(at_ms)));
+    }
+}
+
+/// The requests of a state machine that wait for their results, each with its purpose.
+#[derive(Debug, Clone)]
+struct InFlightRequests<P> {
+    pending: BTreeMap<u64, P>,
+    last_id: u64,
+}
+
+impl<P> InFlightRequests<P> {
+    /// No requests. The ids follow `last_id`.
+    fn after(last_id: u64) -> InFlightRequests<P> {
+        InFlightRequests { pending: BTreeMap::new(), last_id }
+    }
+
+    /// Adds a request to the output. A request without a purpose gets no response.
+    fn send(&mut self, output: &mut Output, to: RequestTarget, request: Request, timeout_ms: u64, purpose: Option<P>) {
+        self.last_id += 1;
+        let (id, expects_response) = (self.last_id, purpose.is_some());
+        self.pending.extend(purpose.map(|purpose| (id, purpose)));
+        output.requests.push(OutgoingRequest { id, to, request, timeout_ms, expects_response });
+    }
+
+    fn any(&self, matches: impl Fn(&P) -> bool) -> bool {
+        self.pending.values().any(matches)
     }
 }
 

@@ -15,7 +15,7 @@ pub mod validation;
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::BrokerThrottles;
-use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
 use fetch_size::FetchSizer;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -193,11 +193,10 @@ pub struct Consumer {
     is_manually_assigned: bool,
     assignments: u64,
     positions: BTreeMap<TopicPartition, FetchPosition>,
-    calls: BTreeMap<u64, PendingRequest>,
+    calls: InFlightRequests<PendingRequest>,
     fetching_from: BTreeSet<BrokerId>,
     throttled: BrokerThrottles,
     sizer: FetchSizer,
-    last_call: u64,
     needs_metadata: bool,
     /// When the metadata expires.
     metadata_until_ms: u64,
@@ -229,10 +228,9 @@ impl Consumer {
             is_manually_assigned: false,
             assignments: 0,
             positions: BTreeMap::new(),
-            calls: BTreeMap::new(),
+            calls: InFlightRequests::after(0),
             fetching_from: BTreeSet::new(),
             throttled: BrokerThrottles::default(),
-            last_call: 0,
             needs_metadata: true,
             metadata_until_ms: u64::MAX,
             has_stale_metadata: false,
@@ -321,10 +319,7 @@ impl Consumer {
     }
 
     fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
-        self.last_call += 1;
-        self.calls.insert(self.last_call, pending);
-        let timeout_ms = self.options.request_timeout_ms;
-        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
+        self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
     /// The next broker in turn.
@@ -689,7 +684,7 @@ impl Client for Consumer {
         self.request_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.send_fetches(now_ms, &mut output);
-        let is_in_flight = self.calls.values().any(|pending| *pending == PendingRequest::Metadata);
+        let is_in_flight = self.calls.any(|pending| *pending == PendingRequest::Metadata);
         self.needs_metadata |= now_ms >= self.metadata_until_ms;
         if self.needs_metadata && !is_in_flight {
             if now_ms >= self.not_before_ms {
@@ -709,7 +704,7 @@ impl Client for Consumer {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
-        let Some(pending) = self.calls.remove(&call) else { return };
+        let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {
             (PendingRequest::Metadata, RequestResult::Response(response)) => self.on_metadata(now_ms, &response),
             (PendingRequest::Metadata, RequestResult::Failed(_)) => {

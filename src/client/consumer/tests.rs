@@ -1,6 +1,7 @@
 //! What a consumer makes of another leader's log.
 
 use super::*;
+use crate::OutgoingRequest;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };

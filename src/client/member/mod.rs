@@ -18,7 +18,7 @@ mod reconcile;
 mod tests;
 
 use crate::metadata::TopicPartition;
-use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
 use assignor::Assignor;
 use classic::ClassicState;
 use kafkarium_protocol::codec::{Request, Response};
@@ -177,8 +177,7 @@ enum LeaveState {
 #[derive(Debug, Clone)]
 pub struct GroupMember {
     options: MemberOptions,
-    calls: BTreeMap<u64, PendingRequest>,
-    last_call: u64,
+    calls: InFlightRequests<PendingRequest>,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
     not_before_ms: u64,
@@ -219,8 +218,7 @@ impl GroupMember {
         };
         GroupMember {
             options,
-            calls: BTreeMap::new(),
-            last_call: 0,
+            calls: InFlightRequests::after(0),
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
@@ -302,7 +300,7 @@ impl GroupMember {
 
     /// Whether all processed offsets are committed.
     pub fn is_committed(&self) -> bool {
-        !self.has_uncommitted() && !self.calls.values().any(|pending| matches!(pending, PendingRequest::Commit { .. }))
+        !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, PendingRequest::Commit { .. }))
     }
 
     /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
@@ -329,13 +327,11 @@ impl GroupMember {
             PendingRequest::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
             _ => TIMEOUT_MS,
         };
-        self.last_call += 1;
-        self.calls.insert(self.last_call, pending);
-        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
+        self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 
     fn has_in_flight(&self, about: impl Fn(&PendingRequest) -> bool) -> bool {
-        self.calls.values().any(about)
+        self.calls.any(about)
     }
 
     /// It cannot be a member, and why.
@@ -475,7 +471,7 @@ impl Client for GroupMember {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
-        let Some(pending) = self.calls.remove(&call) else { return };
+        let Some(pending) = self.calls.pending.remove(&call) else { return };
         if self.has_left() {
             return;
         }

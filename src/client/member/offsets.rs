@@ -5,7 +5,6 @@
 //!
 //! Not here: the metadata of commits.
 
-use super::classic::text;
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, OffsetAndEpoch, PendingRequest, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, topic_name};
@@ -16,6 +15,7 @@ use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFe
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {

@@ -7,7 +7,6 @@
 //!
 //! Not here: regular expressions, client-side assignors, racks.
 
-use super::classic::text;
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
@@ -16,6 +15,7 @@ use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 

@@ -9,7 +9,7 @@ mod out_of_order;
 
 use crate::metadata::{MetadataCache, TopicPartition, partition_for_key, topic_name};
 use crate::throttle::BrokerThrottles;
-use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
@@ -199,8 +199,7 @@ pub struct Producer {
     topics: Vec<String>,
     queues: BTreeMap<TopicPartition, PartitionQueue>,
     unrouted: VecDeque<(u64, ProducerRecord, u64)>,
-    calls: BTreeMap<u64, PendingRequest>,
-    last_call: u64,
+    calls: InFlightRequests<PendingRequest>,
     last_record: u64,
     round_robin: i32,
     producer: Option<(i64, i16)>,
@@ -231,8 +230,7 @@ impl Producer {
             topics: Vec::new(),
             queues: BTreeMap::new(),
             unrouted: VecDeque::new(),
-            calls: BTreeMap::new(),
-            last_call: 0,
+            calls: InFlightRequests::after(0),
             last_record: 0,
             round_robin: 0,
             producer: None,
@@ -306,12 +304,7 @@ impl Producer {
         pending: PendingRequest,
         expects_response: bool,
     ) {
-        self.last_call += 1;
-        if expects_response {
-            self.calls.insert(self.last_call, pending);
-        }
-        let timeout_ms = self.options.request_timeout_ms;
-        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response });
+        self.calls.send(output, to, request, self.options.request_timeout_ms, expects_response.then_some(pending));
     }
 
     fn assign_partitions(&mut self) {
@@ -578,7 +571,7 @@ impl Client for Producer {
         if self.pending_count() == 0 {
             return output;
         }
-        let is_calling = |kind: &PendingRequest| self.calls.values().any(|pending| pending == kind);
+        let is_calling = |kind: &PendingRequest| self.calls.any(|pending| pending == kind);
         let (has_metadata_request, has_id_request) =
             (is_calling(&PendingRequest::Metadata), is_calling(&PendingRequest::ProducerId));
         let can_send = now_ms >= self.not_before_ms;
@@ -611,7 +604,7 @@ impl Client for Producer {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
-        let Some(pending) = self.calls.remove(&call) else { return };
+        let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {
             (PendingRequest::Metadata, RequestResult::Response(response)) => {
                 self.on_metadata(&response);

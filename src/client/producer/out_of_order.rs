@@ -56,7 +56,7 @@ impl Producer {
         }
         for broker in self.brokers.clone() {
             let check = PendingRequest::LeaderCheck(broker);
-            if !self.calls.values().any(|pending| *pending == check) {
+            if !self.calls.any(|pending| *pending == check) {
                 let request = MetadataCache::request(Some(&self.topics), false);
                 self.send_request(output, RequestTarget::Broker(broker), request, check, true);
             }

@@ -2,6 +2,7 @@
 
 use super::out_of_order::OUT_OF_ORDER_MAX;
 use super::*;
+use crate::OutgoingRequest;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };

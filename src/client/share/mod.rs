@@ -13,7 +13,7 @@ mod responses;
 
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
 use kafka_protocol::messages::share_acknowledge_request as acknowledge;
 use kafka_protocol::messages::share_fetch_request as fetch;
 use kafka_protocol::messages::{
@@ -149,8 +149,7 @@ enum LeaveState {
 #[derive(Debug, Clone)]
 pub struct ShareConsumer {
     options: ShareConsumerOptions,
-    calls: BTreeMap<u64, PendingRequest>,
-    last_call: u64,
+    calls: InFlightRequests<PendingRequest>,
     last_session: u64,
     coordinator: Option<BrokerId>,
     not_before_ms: u64,
@@ -182,8 +181,7 @@ impl ShareConsumer {
     pub fn new(options: ShareConsumerOptions, last_call: u64) -> ShareConsumer {
         ShareConsumer {
             options,
-            calls: BTreeMap::new(),
-            last_call,
+            calls: InFlightRequests::after(last_call),
             last_session: 0,
             coordinator: None,
             not_before_ms: 0,
@@ -208,7 +206,7 @@ impl ShareConsumer {
 
     /// The number of its last request.
     pub fn last_call(&self) -> u64 {
-        self.last_call
+        self.calls.last_id
     }
 
     /// Its member id.
@@ -291,7 +289,7 @@ impl ShareConsumer {
 
     /// Ends without leaving the group: returns the results that were not taken yet.
     pub fn abandon(mut self, now_ms: u64) -> Vec<AckResult> {
-        for (_, pending) in std::mem::take(&mut self.calls) {
+        for (_, pending) in std::mem::take(&mut self.calls.pending) {
             if let PendingRequest::Session { acks, .. } = pending {
                 self.complete_acks(now_ms, acks, |_| AckOutcome::Unknown);
             }
@@ -316,16 +314,12 @@ impl ShareConsumer {
             Request::ShareFetch(_) => u64::from(self.options.max_wait_ms),
             _ => 0,
         };
-        self.last_call += 1;
-        self.calls.insert(self.last_call, pending);
         let timeout_ms = self.options.request_timeout_ms + waits_ms;
-        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
+        self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 
     fn find_coordinator(&mut self, now_ms: u64, output: &mut Output) {
-        if self.coordinator.is_some()
-            || self.calls.values().any(|pending| matches!(pending, PendingRequest::Coordinator))
-        {
+        if self.coordinator.is_some() || self.calls.any(|pending| matches!(pending, PendingRequest::Coordinator)) {
             return;
         }
         if now_ms < self.not_before_ms {
@@ -338,7 +332,7 @@ impl ShareConsumer {
 
     fn refresh_metadata(&mut self, now_ms: u64, output: &mut Output) {
         let Some(at_ms) = self.metadata_at_ms else { return };
-        if self.calls.values().any(|pending| matches!(pending, PendingRequest::Metadata)) {
+        if self.calls.any(|pending| matches!(pending, PendingRequest::Metadata)) {
             return;
         }
         if now_ms < at_ms {
@@ -351,7 +345,7 @@ impl ShareConsumer {
 
     fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
         let Some(coordinator) = self.coordinator else { return };
-        if self.calls.values().any(|pending| matches!(pending, PendingRequest::Heartbeat(_))) {
+        if self.calls.any(|pending| matches!(pending, PendingRequest::Heartbeat(_))) {
             return;
         }
         let is_last = self.leaving == LeaveState::InProgress;
@@ -616,7 +610,7 @@ impl Client for ShareConsumer {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
-        let Some(pending) = self.calls.remove(&call) else { return };
+        let Some(pending) = self.calls.pending.remove(&call) else { return };
         let response = match result {
             RequestResult::Response(response) => Some(*response),
             RequestResult::Failed(_) => None,

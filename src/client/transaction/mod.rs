@@ -14,7 +14,7 @@ mod batches;
 use crate::member::OffsetAndEpoch;
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::producer::{ProducerRecord, is_retriable};
-use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -177,8 +177,7 @@ pub struct TransactionalProducer {
     group_coordinator: Option<BrokerId>,
     producer: Option<(i64, i16)>,
     job: Option<ActiveTransaction>,
-    calls: BTreeMap<u64, PendingRequest>,
-    last_call: u64,
+    calls: InFlightRequests<PendingRequest>,
     needs_metadata: bool,
     metadata_not_before_ms: u64,
     not_before_ms: u64,
@@ -203,8 +202,7 @@ impl TransactionalProducer {
             group_coordinator: None,
             producer: None,
             job: None,
-            calls: BTreeMap::new(),
-            last_call: 0,
+            calls: InFlightRequests::after(0),
             needs_metadata: true,
             metadata_not_before_ms: 0,
             not_before_ms: 0,
@@ -265,14 +263,11 @@ impl TransactionalProducer {
     }
 
     fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
-        self.last_call += 1;
-        self.calls.insert(self.last_call, pending);
-        let timeout_ms = self.options.request_timeout_ms;
-        output.requests.push(OutgoingRequest { id: self.last_call, to, request, timeout_ms, expects_response: true });
+        self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
     fn has_in_flight(&self, kind: &PendingRequest) -> bool {
-        self.calls.values().any(|pending| pending == kind)
+        self.calls.any(|pending| pending == kind)
     }
 
     fn transactional_id(&self) -> TransactionalId {
@@ -480,7 +475,7 @@ impl TransactionalProducer {
     fn end(&mut self, outcome: TransactionOutcome) {
         self.job = None;
         // Requests in flight belong to a transaction that has ended.
-        self.calls.retain(|_, pending| {
+        self.calls.pending.retain(|_, pending| {
             matches!(pending, PendingRequest::Metadata | PendingRequest::Coordinator | PendingRequest::ProducerId)
         });
         self.outcome = Some(outcome);
@@ -668,7 +663,7 @@ impl Client for TransactionalProducer {
     }
 
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
-        let Some(pending) = self.calls.remove(&call) else { return };
+        let Some(pending) = self.calls.pending.remove(&call) else { return };
         match result {
             RequestResult::Response(response) => self.on_response(now_ms, pending, *response),
             RequestResult::Failed(_) => self.on_failure(now_ms, pending),

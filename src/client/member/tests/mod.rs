@@ -3,6 +3,7 @@
 mod reconciling;
 
 use super::*;
+use crate::OutgoingRequest;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -12,17 +13,13 @@ use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponseParti
 use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
-use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::consumer_protocol::{Subscription, decode_assignment, encode_assignment, encode_subscription};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use std::collections::{BTreeMap, BTreeSet};
 
 const GROUP: &str = "billing";
 const ID: &str = "m-1";
-
-fn text(text: &str) -> StrBytes {
-    StrBytes::from_string(text.to_owned())
-}
 
 fn topic(name: &str) -> m::TopicName {
     m::TopicName(text(name))
