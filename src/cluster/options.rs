@@ -11,31 +11,9 @@ use kafkarium_command::values::{ByteSize, Setting, Speed};
 use kafkarium_engine::access::SaslMechanism;
 use kafkarium_engine::config::Timing;
 use kafkarium_protocol::ids::{BrokerId, LogDir};
+pub use kafkarium_storage::Durability;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
-
-/// When a record counts as written, on every in-sync replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Durability {
-    /// Handed to the operating system: survives kill -9 of the process.
-    #[default]
-    Process,
-    /// Synced to the disk, in groups: survives a loss of power too.
-    Sync,
-    /// In memory only: no files, gone with the process.
-    Memory,
-}
-
-impl Durability {
-    /// Its word on the command line.
-    pub fn word(self) -> &'static str {
-        match self {
-            Durability::Process => "process",
-            Durability::Sync => "sync",
-            Durability::Memory => "memory",
-        }
-    }
-}
 
 /// Where a cluster's data lie.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -764,12 +764,7 @@ fn idle_max(config: &ClusterConfig) -> Option<Duration> {
 }
 
 fn store_options(options: &ClusterOptions, log_dirs: u8) -> StoreOptions {
-    let durability = match options.durability {
-        Durability::Process => kafkarium_storage::Durability::Process,
-        Durability::Sync => kafkarium_storage::Durability::Sync,
-        Durability::Memory => kafkarium_storage::Durability::Memory,
-    };
-    StoreOptions { durability, log_dirs, ..StoreOptions::default() }
+    StoreOptions { durability: options.durability, log_dirs, ..StoreOptions::default() }
 }
 
 /// Binds a broker's ports of the listeners beside the plain one.
