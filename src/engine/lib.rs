@@ -5,6 +5,10 @@
 #![forbid(unsafe_code)]
 #![deny(clippy::disallowed_types, clippy::disallowed_methods)]
 
+#[cfg(test)]
+#[macro_use]
+mod test_cluster;
+
 pub mod access;
 pub mod active_controller;
 pub mod api;

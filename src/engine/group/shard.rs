@@ -24,7 +24,7 @@ use crate::group::shared_state::SharedGroupState;
 use crate::group::streams::handlers::StreamsGroup;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsRecord;
-use crate::group::{OFFSETS_TOPIC, offsets, responses};
+use crate::group::{GroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
@@ -36,7 +36,7 @@ use crate::txn::markers::MarkerId;
 use crate::txn::metadata::NO_PRODUCER;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::peer::TxnMarker;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -598,11 +598,11 @@ impl Coordinator for GroupShard {
     fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(id) = self.due.first_due(cx.now) {
             if self.consumers.contains_key(&id) {
-                self.on_consumers_due(cx, context, &id);
+                self.on_members_due(cx, context, GroupKind::Consumer, &id);
             } else if self.shares.contains_key(&id) {
-                self.on_shares_due(cx, context, &id);
+                self.on_members_due(cx, context, GroupKind::Share, &id);
             } else if self.streams.contains_key(&id) {
-                self.on_streams_due(cx, context, &id);
+                self.on_members_due(cx, context, GroupKind::Streams, &id);
             } else {
                 self.with_group(cx, context, &id, |group, env, out| group.on_due(env, out));
             }
@@ -644,6 +644,30 @@ impl Coordinator for GroupShard {
         shared.finish_deletions(cx, self.deletion_results);
         shared.marker_results.extend(self.marker_results);
         shared.share_works.extend(self.share_works);
+    }
+}
+
+/// Checks a commit by the rules of the group's type. Share groups have no committed offsets (`ShareGroup.validateOffsetCommit`).
+///
+/// # Errors
+/// Those of the rules.
+pub fn validate_commit(
+    shard: &GroupShard,
+    group: &str,
+    committer: &offsets::Committer,
+    is_transactional: bool,
+    partitions: impl Iterator<Item = (TopicId, i32)>,
+) -> Result<(), ErrorCode> {
+    if let Some(consumers) = shard.consumer_group(group) {
+        offsets::check_consumer_commit(consumers, committer, is_transactional, partitions)
+    } else if let Some(streams) = shard.streams_group(group) {
+        offsets::check_streams_commit(streams, committer, is_transactional)
+    } else if shard.share_group(group).is_some() {
+        Err(ErrorCode::GroupIdNotFound)
+    } else if is_transactional {
+        offsets::check_transactional_commit(shard.group(group), committer)
+    } else {
+        offsets::check_classic_commit(shard.group(group), committer)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests responses to clients with quotas, and how long their connections are muted.
 
-use crate::group::tests::{Cluster, text};
+use crate::group::tests::Cluster;
 use crate::observe::EventKind;
 use crate::quota::image::{QuotaKey, QuotaLimit};
 use kafka_protocol::messages as m;
@@ -9,6 +9,7 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::records::BatchBuilder;
 
 const TOPIC: &str = "orders";
@@ -20,9 +21,7 @@ impl Cluster {
         let op = OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
         let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
         let alter = m::AlterClientQuotasRequest::default().with_entries(vec![entry]);
-        let Response::AlterClientQuotas(altered) = self.request(1, Request::AlterClientQuotas(alter)) else {
-            panic!("an answer")
-        };
+        let altered = call!(self, AlterClientQuotas, 1, alter);
         assert_eq!(altered.entries[0].error_code, 0, "{altered:?}");
     }
 
@@ -46,7 +45,7 @@ impl Cluster {
         let partition = FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);
         let topic = FetchTopic::default().with_topic(m::TopicName(text(TOPIC))).with_partitions(vec![partition]);
         let fetch = m::FetchRequest::default().with_max_bytes(1 << 20).with_session_epoch(-1).with_topics(vec![topic]);
-        let Response::Fetch(reply) = self.request(12, Request::Fetch(fetch)) else { panic!("an answer") };
+        let reply = call!(self, Fetch, 12, fetch);
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
         assert!(partitions.clone().all(|partition| partition.error.is_none() && partition.high_watermark > 0));
         (partitions.map(|partition| partition.records_size()).sum(), reply.throttle_time_ms)
@@ -58,9 +57,7 @@ impl Cluster {
             .with_num_partitions(partitions)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);
-        let Response::CreateTopics(created) = self.request(version, Request::CreateTopics(create)) else {
-            panic!("an answer")
-        };
+        let created = call!(self, CreateTopics, version, create);
         (ErrorCode::from_code(created.topics[0].error_code), created.throttle_time_ms)
     }
 }
@@ -76,14 +73,16 @@ fn a_producer_beyond_its_quota_waits_and_others_do_not() {
     let throttle_ms = cluster.produce_bytes(3_000, 1).expect("an answer");
     assert!((2_000..2_300).contains(&throttle_ms), "{throttle_ms}");
     assert_eq!(cluster.muted, [u64::try_from(throttle_ms).expect("positive")]);
-    let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &cluster.throttled[..] else {
-        panic!("{:?}", cluster.throttled)
+    let throttled = |cluster: &Cluster| -> Vec<EventKind> {
+        cluster.events(1).filter(|event| matches!(event, EventKind::ClientThrottled { .. })).cloned().collect()
     };
+    let events = throttled(&cluster);
+    let [EventKind::ClientThrottled { user, client_id, quota, limit, .. }] = &events[..] else { panic!("{events:?}") };
     let expected = ("ANONYMOUS", "client", QuotaKey::ProducerByteRate, QuotaLimit::from_integer(1_000));
     assert_eq!((user.as_str(), client_id.as_str(), *quota, *limit), expected);
     // A producer with acks=0 is muted too, and continued throttling emits no further event.
     assert_eq!(cluster.produce_bytes(1_000, 0), None);
-    assert_eq!((cluster.muted.len(), cluster.throttled.len()), (2, 1));
+    assert_eq!((cluster.muted.len(), throttled(&cluster).len()), (2, 1));
     cluster.advance(12_000);
     assert_eq!(cluster.produce_bytes(1_000, 1), Some(0));
     cluster.set_quota(("client-id", Some("client")), "producer_byte_rate", None);
@@ -127,19 +126,20 @@ fn a_batch_beyond_all_windows_comes_once_nothing_else_does() {
 #[test]
 fn slow_requests_throttle_their_client_for_at_most_one_window() {
     let mut cluster = Cluster::new();
-    assert!(!cluster.broker.needs_request_times());
+    assert!(!cluster.broker().needs_request_times());
     cluster.set_quota(("user", None), "request_percentage", Some(10.0));
-    assert!(cluster.broker.needs_request_times());
+    assert!(cluster.broker().needs_request_times());
     let metadata = || Request::Metadata(m::MetadataRequest::default());
     let request_metadata = |cluster: &mut Cluster| match cluster.request(12, metadata()) {
         Response::Metadata(response) => response.throttle_time_ms,
         other => panic!("{other:?}"),
     };
     assert_eq!(request_metadata(&mut cluster), 0);
+    let (now, connection) = (cluster.now, cluster.connection);
     // 1.02 s of usage in ten seconds.
-    cluster.broker.record_request_time(cluster.now(), cluster.connection, 1_020_000_000);
+    cluster.process_mut(1).record_request_time(now, connection, 1_020_000_000);
     assert_eq!(request_metadata(&mut cluster), 200);
-    cluster.broker.record_request_time(cluster.now(), cluster.connection, 5_000_000_000);
+    cluster.process_mut(1).record_request_time(now, connection, 5_000_000_000);
     assert_eq!(request_metadata(&mut cluster), 1_000);
     assert_eq!(cluster.muted, [200, 1_000]);
 }

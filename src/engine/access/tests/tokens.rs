@@ -5,11 +5,10 @@ use super::{allow, connection_info, secured_cluster};
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::TokenSecretKey;
 use crate::access::failure::LoginError;
-use crate::access::oauthbearer;
 use crate::access::random::RandomKey;
 use crate::access::sasl_exchange::tests::client_final_message;
-use crate::access::{ListenerAuth, SaslMechanism};
-use crate::group::tests::{Cluster, text};
+use crate::access::{ListenerAuth, SaslMechanism, oauthbearer};
+use crate::group::tests::Cluster;
 use crate::observe::EventKind;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -19,6 +18,7 @@ use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
+use kafkarium_protocol::messages::text;
 use kafkarium_protocol::sasl::ScramHash;
 
 fn cluster_with_tokens() -> Cluster {
@@ -191,7 +191,9 @@ fn each_refused_login_has_one_event_with_its_reason() {
         assert!(!cluster.is_served());
         let (host, user) = ("10.0.0.7".to_owned(), user.map(str::to_owned));
         let event = EventKind::AuthenticationFailed { host, mechanism, user, error };
-        assert_eq!(std::mem::take(&mut cluster.failed_logins), [event]);
+        let events = cluster.node(1).events.drain(..).map(|event| event.kind);
+        let failed: Vec<_> = events.filter(|event| matches!(event, EventKind::AuthenticationFailed { .. })).collect();
+        assert_eq!(failed, [event]);
     };
     let plain = Some(SaslMechanism::Plain);
     check(None, None, LoginError::UnexpectedRequest, &|_| ());
