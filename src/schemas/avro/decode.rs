@@ -10,6 +10,7 @@ use super::super::json::quote;
 use super::logical_type::{LogicalType, format_decimal};
 use super::{AvroSchema, AvroType, NamedKind};
 use kafkarium_command::values::pluralize;
+use kafkarium_protocol::varint::{self, VarintError};
 use std::fmt::Write;
 
 /// The most levels of nested values: JSON parsers accept no more.
@@ -64,15 +65,10 @@ impl<'a> Decoder<'a> {
 
     /// An int or a long: seven bits per byte, the lowest first, in zigzag encoding.
     fn read_long(&mut self) -> Result<i64, SchemaError> {
-        let mut value = 0_u64;
-        for shift in (0..70).step_by(7) {
-            let byte = self.read_exact(1)?[0];
-            value |= u64::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);
-            if byte < 0x80 {
-                return Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed());
-            }
-        }
-        Err(SchemaError::new("a number has no end".to_owned()))
+        varint::take_i64(&mut self.rest, varint::MAX_BYTES_64).map_err(|error| match error {
+            VarintError::Truncated => SchemaError::new("it needs 1 byte, and 0 are left".to_owned()),
+            VarintError::TooLong => SchemaError::new("a number has no end".to_owned()),
+        })
     }
 
     fn read_int(&mut self) -> Result<i64, SchemaError> {

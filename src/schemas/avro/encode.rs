@@ -7,7 +7,9 @@ use super::super::SchemaError;
 use super::super::json::Json;
 use super::logical_type::{LogicalType, parse_decimal};
 use super::{AvroSchema, AvroType, NamedKind, RecordField};
+use bytes::{BufMut, BytesMut};
 use kafkarium_command::decimal::Decimal;
+use kafkarium_protocol::varint;
 
 /// The most levels of nested defaults.
 const DEPTH_MAX: usize = 100;
@@ -18,9 +20,9 @@ impl AvroSchema {
     /// # Errors
     /// What does not fit, and why.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
-        let mut writer = Encoder { avro: self, bytes: Vec::new(), depth: 0, is_default: false };
+        let mut writer = Encoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: false };
         writer.encode_value(&self.root, value)?;
-        Ok(writer.bytes)
+        Ok(writer.bytes.into())
     }
 
     /// The first default value that is invalid for its field.
@@ -32,7 +34,7 @@ impl AvroSchema {
         let mut fields = records.flat_map(|(name, fields)| fields.iter().map(move |field| (name, field)));
         fields.find_map(|(name, field)| {
             let default = field.default.as_ref()?;
-            let mut writer = Encoder { avro: self, bytes: Vec::new(), depth: 0, is_default: true };
+            let mut writer = Encoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: true };
             let error = writer.encode_value(&field.kind, default).err()?;
             Some(format!("Invalid default for field {}.{}: {default}: {error}", name, field.name))
         })
@@ -41,7 +43,7 @@ impl AvroSchema {
 
 struct Encoder<'a> {
     avro: &'a AvroSchema,
-    bytes: Vec<u8>,
+    bytes: BytesMut,
     depth: usize,
     /// Whether it writes a default value, which a schema contains in encoded form: decimals as bytes, times as numbers.
     is_default: bool,
@@ -71,12 +73,7 @@ fn parse_float(value: &Json, is_plain: bool) -> Option<f64> {
 
 impl Encoder<'_> {
     fn write_long(&mut self, value: i64) {
-        let mut rest = ((value << 1) ^ (value >> 63)).cast_unsigned();
-        while rest >= 0x80 {
-            self.bytes.push((rest & 0x7f) as u8 | 0x80);
-            rest >>= 7;
-        }
-        self.bytes.push(rest as u8);
+        varint::put_i64(&mut self.bytes, value);
     }
 
     fn write_count(&mut self, count: usize) {
@@ -129,7 +126,7 @@ impl Encoder<'_> {
         }
         match (kind, value) {
             (AvroType::Null, Json::Null) => {}
-            (AvroType::Boolean, Json::Bool(value)) => self.bytes.push((*value).into()),
+            (AvroType::Boolean, Json::Bool(value)) => self.bytes.put_u8((*value).into()),
             (AvroType::Int, _) => {
                 let integer = value.as_i64().filter(|value| i32::try_from(*value).is_ok());
                 let integer = integer.ok_or_else(error)?;

@@ -17,6 +17,7 @@ mod to_json;
 use super::{Json, SchemaError};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use kafkarium_protocol::varint;
 use prost_reflect::prost::Message;
 use prost_reflect::prost::encoding::{DecodeContext, decode_key, skip_field};
 use prost_reflect::prost_types::{Duration, FileDescriptorProto, Timestamp};
@@ -211,20 +212,9 @@ fn equivalent_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<
 
 /// An index in zigzag encoding. It is never negative.
 fn read_index(bytes: &mut &[u8]) -> Result<u64, SchemaError> {
-    let mut value = 0_u64;
-    for shift in (0..63).step_by(7) {
-        let Some((byte, rest)) = bytes.split_first() else { break };
-        *bytes = rest;
-        value |= u64::from(byte & 0x7f) << shift;
-        if *byte < 0x80 {
-            return if value & 1 == 0 {
-                Ok(value >> 1)
-            } else {
-                Err(SchemaError::new("its message has no place".to_owned()))
-            };
-        }
-    }
-    Err(SchemaError::new("it does not name its message".to_owned()))
+    // Nine bytes have 63 bits, so no bit is dropped.
+    let index = varint::take_i64(bytes, 9).map_err(|_| SchemaError::new("it does not name its message".to_owned()))?;
+    u64::try_from(index).map_err(|_| SchemaError::new("its message has no place".to_owned()))
 }
 
 #[cfg(test)]
