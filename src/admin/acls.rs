@@ -53,7 +53,7 @@ pub fn run(command: &AclCommand, transport: &mut dyn Transport) -> Reply {
         AclCommand::Add(change) => add(change, transport),
         AclCommand::Remove(change) => remove(change, transport),
     });
-    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+    outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn check_acl_error(code: i16, message: Option<&StrBytes>) -> Result<(), AdminError> {
@@ -163,7 +163,7 @@ impl AuthorizerConfig {
             Ok(standing) => return standing,
             Err(error) => error,
         };
-        let reason = match error.authorization_error {
+        let reason = match error.code.filter(|code| super::rights::is_authorization_error(*code)) {
             Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
             None => format!("now: {}", error.reason),
         };

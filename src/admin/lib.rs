@@ -25,6 +25,8 @@ pub mod transactions;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestError;
+use kafkarium_client::RequestErrorKind;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::values::pluralize;
@@ -40,18 +42,18 @@ use std::time::Duration;
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
     /// Sends a request and waits for the response. An error describes the connection.
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String>;
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError>;
 
     /// The same for a response that the command can do without: it does not wait for a broker that is down.
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.send(to, request)
     }
 
     /// Waits before a request is repeated. False if the command has no time left.
     fn wait(&mut self, pause: Duration) -> bool;
 
-    /// Whether to continue after the timeout, for this reason: it waits in that case.
-    fn retry_after_timeout(&mut self, _reason: &str) -> bool {
+    /// Whether to continue after the timeout, despite this error: it waits in that case.
+    fn retry_after_timeout(&mut self, _error: &AdminError) -> bool {
         false
     }
 
@@ -119,7 +121,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Quota(command) => return Some(quotas::run(command, transport)),
         _ => return None,
     };
-    Some(outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport))))
+    Some(outcome.unwrap_or_else(|error| error.into_reply(transport)))
 }
 
 fn run_topic_command(command: &TopicCommand, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
@@ -143,10 +145,10 @@ pub struct AdminError {
     pub reason: String,
     /// Whether a retry may succeed.
     pub is_retriable: bool,
-    /// There was no response.
-    pub is_no_response: bool,
-    /// The broker's error code for a missing right.
-    authorization_error: Option<ErrorCode>,
+    /// Why there was no response; `None` if there was one.
+    pub no_response: Option<RequestErrorKind>,
+    /// The broker's error code.
+    code: Option<ErrorCode>,
 }
 
 impl AdminError {
@@ -160,13 +162,26 @@ impl AdminError {
     }
 
     /// An error without a response.
-    fn no_response(reason: impl Into<String>) -> AdminError {
-        AdminError { is_no_response: true, ..AdminError::new(reason) }
+    fn no_response(error: RequestError) -> AdminError {
+        AdminError { no_response: Some(error.kind), ..AdminError::new(error.message) }
+    }
+
+    /// An error code of the broker, with a message of our own.
+    fn with_code(code: ErrorCode, reason: String) -> AdminError {
+        AdminError { code: Some(code), ..AdminError::new(reason) }
+    }
+
+    /// The reply of the command that failed.
+    fn into_reply(self, transport: &dyn Transport) -> Reply {
+        Reply::Failed { error_code: self.code, reason: self.into_message(transport), exit_code: Reply::FAILED }
     }
 
     /// The message for the user. For a missing right, it names the right and how to get it.
     pub fn into_message(self, transport: &dyn Transport) -> String {
-        let missing = self.authorization_error.and_then(|error| transport.explain_denial(error, &self.reason));
+        let missing = self
+            .code
+            .filter(|code| rights::is_authorization_error(*code))
+            .and_then(|error| transport.explain_denial(error, &self.reason));
         missing.unwrap_or(self.reason)
     }
 
@@ -185,10 +200,9 @@ impl AdminError {
                 | ErrorCode::CoordinatorLoadInProgress
                 | ErrorCode::NotCoordinator
         );
-        let authorization_error = rights::is_authorization_error(error).then_some(error);
         // For a missing right the broker's message only repeats the error code.
-        let detail = if authorization_error.is_some() { String::new() } else { detail };
-        AdminError { is_retriable, authorization_error, ..AdminError::new(format!("{what}: {error}{detail}")) }
+        let detail = if rights::is_authorization_error(error) { String::new() } else { detail };
+        AdminError { is_retriable, ..AdminError::with_code(error, format!("{what}: {error}{detail}")) }
     }
 }
 
@@ -208,7 +222,7 @@ fn with_retries<T>(
         match attempt(transport) {
             Err(error) if error.is_retriable && transport.wait(RETRY_BACKOFF) => {}
             Err(error)
-                if (error.is_retriable || error.is_no_response) && transport.retry_after_timeout(&error.reason) => {}
+                if (error.is_retriable || error.no_response.is_some()) && transport.retry_after_timeout(&error) => {}
             outcome => return outcome,
         }
     }

@@ -27,7 +27,7 @@ pub fn run(command: &QuotaCommand, transport: &mut dyn Transport) -> Reply {
             alter_quotas(target, &keys.iter().map(|key| (key.clone(), None)).collect::<Vec<_>>(), transport)
         }
     });
-    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+    outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, AdminError> {

@@ -6,7 +6,7 @@
 
 use super::{Transport, run};
 use kafkarium_client::metadata::MetadataCache;
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestResult, RequestTarget};
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -39,13 +39,13 @@ struct Replay<'a> {
 }
 
 impl Transport for Replay<'_> {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         match self.steps.next() {
             Some(ReplayStep::Response(response)) => return Ok((**response).clone()),
             Some(ReplayStep::Waited) => panic!("the same responses lead to the same requests"),
             None => _ = self.next_action.get_or_insert(NextAction::Send(to, Box::new(request))),
         }
-        Err("it has not been asked yet".to_owned())
+        Err(RequestError::connection("the request is not sent yet"))
     }
 
     fn wait(&mut self, pause: Duration) -> bool {
@@ -159,7 +159,7 @@ impl<D: AdminOperation> Client for OperationRunner<D> {
                 self.steps.push(ReplayStep::Response(response));
             }
             RequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
-                self.reply = Some(self.operation.on_failure(reason))
+                self.reply = Some(self.operation.on_failure(reason.message))
             }
             RequestResult::Failed(_) => {
                 self.steps.clear();

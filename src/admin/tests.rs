@@ -12,7 +12,7 @@ use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionRespon
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::*;
-use kafkarium_client::{Client, RequestResult};
+use kafkarium_client::{Client, RequestError, RequestResult};
 use kafkarium_command::parse_line;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
@@ -25,9 +25,9 @@ struct ScriptedTransport {
 }
 
 impl Transport for ScriptedTransport {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.requests.push((to, request));
-        self.responses.pop_front().ok_or_else(|| "nobody answers".to_owned())
+        self.responses.pop_front().ok_or_else(|| RequestError::connection("nobody answers"))
     }
 
     fn wait(&mut self, _: Duration) -> bool {
@@ -272,7 +272,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let mut ends = vec![
         (RequestTarget::Any, respond(orders(-1))),
         (RequestTarget::Any, respond(orders(2))),
-        (leader(2), RequestResult::Failed("connection reset".to_owned())),
+        (leader(2), RequestResult::Failed(RequestError::connection("connection reset"))),
         // Another may lead now: all requests are repeated.
         (RequestTarget::Any, respond(orders(3))),
         (leader(3), respond(deleted)),

@@ -225,7 +225,9 @@ fn describe_topics(names: &[String], transport: &mut dyn Transport) -> Result<BT
     let mut topics = to_cluster_info(metadata(None, transport)?).topics;
     topics.retain(|name, _| names.contains(name));
     match names.iter().find(|name| !topics.contains_key(*name)) {
-        Some(name) => Err(AdminError::new(format!("there is no topic {name}"))),
+        Some(name) => {
+            Err(AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")))
+        }
         None => Ok(topics),
     }
 }

@@ -75,7 +75,9 @@ pub(super) fn find(name: &str, transport: &mut dyn Transport) -> Result<Metadata
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
         ErrorCode::None | ErrorCode::LeaderNotAvailable => Ok(topic),
-        ErrorCode::UnknownTopicOrPartition => Err(AdminError::new(format!("there is no topic {name}"))),
+        ErrorCode::UnknownTopicOrPartition => {
+            Err(AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")))
+        }
         error => Err(AdminError::from_code(name, error, None)),
     }
 }
@@ -311,7 +313,7 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
     let response = send_request!(transport, RequestTarget::Any, DeleteTopics, request)?;
     for topic in &response.responses {
         if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
-            return Err(AdminError::new(format!("there is no topic {name}")));
+            return Err(AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")));
         }
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }

@@ -47,7 +47,7 @@ pub fn run(command: &TransactionCommand, transport: &mut dyn Transport) -> Reply
             _ => Err(AdminError::new("name a transactional id, or --partition and --start-offset")),
         },
     };
-    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+    outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {

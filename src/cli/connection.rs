@@ -222,7 +222,7 @@ impl ConnectionArgs {
     pub fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut remote = self.transport()?;
         let response = remote.send(RequestTarget::Any, MetadataCache::request(Some(&[]), false));
-        response.map_err(|reason| self.unreachable_error(&remote, &reason))?;
+        response.map_err(|reason| self.unreachable_error(&remote, &reason.message))?;
         Ok(remote)
     }
 
@@ -238,7 +238,7 @@ impl ConnectionArgs {
         };
         let failure = match reply {
             Reply::Done { .. } => output::print_reply(reply, format).map(|()| None)?,
-            Reply::Failed { reason, exit_code } => Some(CliError::new(ExitStatus::from_code(exit_code), reason)),
+            Reply::Failed { reason, exit_code, .. } => Some(CliError::new(ExitStatus::from_code(exit_code), reason)),
         };
         let Some(mover) = rest else {
             if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
@@ -266,8 +266,9 @@ impl ConnectionArgs {
         let mut remote = self.transport()?;
         loop {
             let request = MetadataCache::request(Some(&[topic.to_owned()]), create);
-            let response =
-                remote.send(RequestTarget::Any, request).map_err(|reason| self.unreachable_error(&remote, &reason))?;
+            let response = remote
+                .send(RequestTarget::Any, request)
+                .map_err(|reason| self.unreachable_error(&remote, &reason.message))?;
             let Response::Metadata(response) = response else {
                 return Err(CliError::failed("the answer to Metadata is of another kind"));
             };

@@ -16,6 +16,7 @@ use super::schemas::SchemaArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::rights::AccessRight;
+use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::MemberEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
@@ -183,7 +184,7 @@ impl ConsumeArgs {
             out.flush()?;
             driver.client.mark_processed();
             self.print_group_events(driver.client.take_events());
-            if let Some(reason) = driver.client.take_errors().into_iter().next() {
+            if let Some(ConsumerError { message: reason, .. }) = driver.client.take_errors().into_iter().next() {
                 return Err(CliError::failed(reason));
             }
             if !driver.client.has_empty_assignment() {

@@ -47,7 +47,7 @@ pub fn print_reply(reply: Reply, format: OutputFormat) -> CliResult {
     match (reply, format) {
         (Reply::Done { text: message, .. }, OutputFormat::Text) => print_text(&message),
         (Reply::Done { data, .. }, OutputFormat::Json) => print_json(&data),
-        (Reply::Failed { reason, exit_code }, _) => Err(CliError::new(ExitStatus::from_code(exit_code), reason)),
+        (Reply::Failed { reason, exit_code, .. }, _) => Err(CliError::new(ExitStatus::from_code(exit_code), reason)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! One admin request and its response, repeated while the error is retriable.
 
-use crate::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use crate::{Client, OutgoingRequest, Output, RequestError, RequestResult, RequestTarget};
 use kafkarium_protocol::codec::{Request, Response};
 
 /// Wait before a repetition, in milliseconds.
@@ -18,7 +18,7 @@ pub struct AdminCall {
     call: u64,
     is_in_flight: bool,
     /// How it ended, once it has.
-    pub outcome: Option<Result<Response, String>>,
+    pub outcome: Option<Result<Response, RequestError>>,
 }
 
 impl AdminCall {

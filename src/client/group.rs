@@ -10,7 +10,7 @@
 use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
 use crate::member::{GroupMember, MemberEvent, MemberOptions, OffsetAndEpoch};
 use crate::metadata::TopicPartition;
-use crate::{Client, Output, RequestResult};
+use crate::{Client, ConsumerError, Output, RequestResult};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.
@@ -24,7 +24,7 @@ pub struct GroupConsumer {
     /// The positions after the records that the caller has taken, to commit them when they are processed.
     taken: BTreeMap<TopicPartition, OffsetAndEpoch>,
     events: Vec<MemberEvent>,
-    errors: Vec<String>,
+    errors: Vec<ConsumerError>,
     is_paused: bool,
 }
 
@@ -86,7 +86,7 @@ impl GroupConsumer {
     }
 
     /// Permanent errors since the last call.
-    pub fn take_errors(&mut self) -> Vec<String> {
+    pub fn take_errors(&mut self) -> Vec<ConsumerError> {
         let mut errors = std::mem::take(&mut self.errors);
         errors.extend(self.consumer.take_errors());
         errors
@@ -150,7 +150,9 @@ impl GroupConsumer {
                 (None, OffsetReset::Earliest) => StartOffset::Earliest,
                 (None, OffsetReset::Latest) => StartOffset::Latest,
                 (None, OffsetReset::Fail) => {
-                    self.errors.push(format!("{partition}: no offset is committed for it, and no start is given"));
+                    self.errors.push(ConsumerError::other(format!(
+                        "{partition}: no offset is committed for it, and no start is given"
+                    )));
                     continue;
                 }
             };

@@ -10,6 +10,7 @@ pub mod admin;
 pub mod consumer;
 pub mod copying;
 pub mod dead_letter;
+mod error;
 pub mod group;
 pub mod login;
 pub mod member;
@@ -21,6 +22,7 @@ pub mod share;
 pub mod throttle;
 pub mod transaction;
 
+pub use error::{ConsumerError, ConsumerErrorKind, RequestError, RequestErrorKind};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -58,7 +60,7 @@ pub enum RequestResult {
     /// With a response.
     Response(Box<Response>),
     /// Without a response (refused, reset or timed out), with the reason.
-    Failed(String),
+    Failed(RequestError),
 }
 
 /// The output of [`Client::poll`].

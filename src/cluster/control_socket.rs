@@ -214,7 +214,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlRequest>(&line) {
             Ok(request) => handle_request(&request, api),
-            Err(error) => Reply::Failed { reason: format!("no request: {error}"), exit_code: Reply::USAGE },
+            Err(error) => Reply::failed_with(Reply::USAGE, format!("no request: {error}")),
         };
         write_line(&mut responses, &ControlAnswer::from(reply))?;
         if !is_complete {

@@ -25,7 +25,9 @@ impl From<Reply> for JsonReply {
     fn from(reply: Reply) -> JsonReply {
         match reply {
             Reply::Done { text, data } => JsonReply { ok: true, text, data, exit_code: 0 },
-            Reply::Failed { reason, exit_code } => JsonReply { ok: false, text: reason, data: Value::Null, exit_code },
+            Reply::Failed { reason, exit_code, .. } => {
+                JsonReply { ok: false, text: reason, data: Value::Null, exit_code }
+            }
         }
     }
 }
@@ -36,6 +38,6 @@ pub fn run_line(line: &str, execute: impl FnOnce(Command) -> Reply) -> Reply {
         Ok(command) if command.is_console_local() => Reply::unavailable(command.console_only_error()),
         Ok(command) => execute(command),
         Err(ParseError::Help(text)) => Reply::done(text),
-        Err(error) => Reply::Failed { reason: error.to_string(), exit_code: Reply::USAGE },
+        Err(error) => Reply::failed_with(Reply::USAGE, error.to_string()),
     }
 }

@@ -5,6 +5,7 @@
 //!
 //! Not here: the execution of commands.
 
+use kafkarium_protocol::error::ErrorCode;
 use serde_json::Value;
 
 /// The result of a command as the console shows it.
@@ -40,6 +41,8 @@ pub enum Reply {
         reason: String,
         /// With what a process ends: one of the constants below.
         exit_code: u8,
+        /// The error code of the broker, if one refused the command.
+        error_code: Option<ErrorCode>,
     },
 }
 
@@ -63,18 +66,23 @@ impl Reply {
         Reply::Done { text: text.into(), data }
     }
 
+    /// A failure with one of the exit codes above.
+    pub fn failed_with(exit_code: u8, reason: impl Into<String>) -> Reply {
+        Reply::Failed { reason: reason.into(), exit_code, error_code: None }
+    }
+
     pub fn failed(reason: impl Into<String>) -> Reply {
-        Reply::Failed { reason: reason.into(), exit_code: Reply::FAILED }
+        Reply::failed_with(Reply::FAILED, reason)
     }
 
     /// Not something this cluster can do.
     pub fn unavailable(reason: impl Into<String>) -> Reply {
-        Reply::Failed { reason: reason.into(), exit_code: Reply::UNAVAILABLE }
+        Reply::failed_with(Reply::UNAVAILABLE, reason)
     }
 
     /// Not done in time.
     pub fn timed_out(reason: impl Into<String>) -> Reply {
-        Reply::Failed { reason: reason.into(), exit_code: Reply::TIMED_OUT }
+        Reply::failed_with(Reply::TIMED_OUT, reason)
     }
 
     /// As a console shows it: one line is a sentence, several are output.

@@ -537,7 +537,9 @@ impl Drop for Chaos<'_> {
 fn to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
     match reply {
         Reply::Done { text, data } => Ok(Answer { text, data }),
-        Reply::Failed { reason, exit_code: Reply::TIMED_OUT } => Err(Error::TimedOut { line: line.to_owned(), reason }),
+        Reply::Failed { reason, exit_code: Reply::TIMED_OUT, .. } => {
+            Err(Error::TimedOut { line: line.to_owned(), reason })
+        }
         Reply::Failed { reason, .. } => Err(Error::Refused { line: line.to_owned(), reason }),
     }
 }

@@ -15,7 +15,7 @@ use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, LoginSession, SaslLogin};
-use kafkarium_client::{RequestResult, newest_version};
+use kafkarium_client::{RequestError, RequestErrorKind, RequestResult, newest_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -67,8 +67,7 @@ pub(super) enum ConnectionEvent {
     Closed {
         destination: Destination,
         connection_id: u64,
-        reason: String,
-        is_auth_failure: bool,
+        error: RequestError,
         was_open: bool,
     },
 }
@@ -548,10 +547,14 @@ impl RequestWriter<'_> {
                 let header = header(api, version, self.correlation_id, &self.access.client_id);
                 let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
                 let request = older.as_ref().unwrap_or(&queued.request);
-                let frame = codec::encode_request(&header, request).map_err(|error| error.to_string());
+                let frame = codec::encode_request(&header, request)
+                    .map_err(|error| RequestError::new(RequestErrorKind::UnsupportedField, error.to_string()));
                 frame.map(|frame| (version, name, frame))
             }
-            None => Err(format!("the cluster does not serve {} in a version that we know", api.name())),
+            None => {
+                let message = format!("the cluster does not serve {} in a version that we know", api.name());
+                Err(RequestError::new(RequestErrorKind::UnsupportedApi, message))
+            }
         };
         match encoded {
             Ok((version, name, frame)) => {
@@ -636,7 +639,7 @@ async fn read_responses(
                 Some(name) => compat::upgrade_response(response, name),
                 None => response,
             })),
-            Err(error) => RequestResult::Failed(error.to_string()),
+            Err(error) => RequestResult::Failed(RequestError::connection(error.to_string())),
         };
         if events.send(ConnectionEvent::Completed { call, result }).is_err() {
             return Ok(());

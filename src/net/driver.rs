@@ -11,7 +11,7 @@ use crate::connection::{
     QueuedRequest,
 };
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{Client, OutgoingRequest, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -56,7 +56,7 @@ pub struct ClientDriver<M> {
     /// The connection that failed last was never open.
     was_unreachable: bool,
     /// No request is sent before this moment, and why.
-    auth_backoff: Option<(Instant, String)>,
+    auth_backoff: Option<(Instant, RequestError)>,
     /// Bytes that came on connections that have ended.
     received_bytes: u64,
 }
@@ -183,17 +183,14 @@ impl<M: Client> ClientDriver<M> {
     /// Sends a call. False if it has failed at once.
     fn dispatch(&mut self, call: OutgoingRequest) -> bool {
         self.was_unreachable = false;
-        if let Some((_, reason)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
-            let reason = reason.clone();
-            self.fail(call.id, reason);
+        if let Some((_, error)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
+            self.fail(call.id, error.clone());
             return false;
         }
         if self.config.is_read_only && config::is_mutating(&call.request) {
             let api = call.request.api().name();
-            self.fail(
-                call.id,
-                format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent"),
-            );
+            let message = format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent");
+            self.fail(call.id, RequestError::new(RequestErrorKind::ReadOnly, message));
             return false;
         }
         let destination = self.resolve_target(call.to);
@@ -208,7 +205,7 @@ impl<M: Client> ClientDriver<M> {
                 }
             };
             if addresses.is_empty() {
-                self.fail(call.id, format!("the address of {destination:?} is not known"));
+                self.fail(call.id, RequestError::connection(format!("the address of {destination:?} is not known")));
                 return false;
             }
             self.connect(destination.clone(), addresses);
@@ -239,17 +236,14 @@ impl<M: Client> ClientDriver<M> {
                 Err(error) => Err(error),
             };
             let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectStep::Requests);
-            let (reason, is_auth_failure) = match ended {
-                Ok(()) => (format!("{address}: the connection has ended"), false),
-                Err(error) => (format!("{address}: {error}"), error.kind == ConnectErrorKind::AuthFailed),
+            let error = match ended {
+                Ok(()) => RequestError::connection(format!("{address}: the connection has ended")),
+                Err(error) if error.kind == ConnectErrorKind::AuthFailed => {
+                    RequestError::new(RequestErrorKind::Authentication, format!("{address}: {error}"))
+                }
+                Err(error) => RequestError::connection(format!("{address}: {error}")),
             };
-            let _ = event_sender.send(ConnectionEvent::Closed {
-                destination: at,
-                connection_id,
-                reason,
-                is_auth_failure,
-                was_open,
-            });
+            let _ = event_sender.send(ConnectionEvent::Closed { destination: at, connection_id, error, was_open });
         });
         self.connections
             .insert(destination, Connection { connection_id, requests, in_flight: VecDeque::new(), task, activity });
@@ -267,9 +261,9 @@ impl<M: Client> ClientDriver<M> {
                     self.client.on_result(now_ms, call, result);
                 }
             }
-            ConnectionEvent::Closed { destination, connection_id, reason, is_auth_failure, was_open } => {
-                if is_auth_failure {
-                    self.auth_backoff = Some((Instant::now() + AUTH_FAILURE_BACKOFF, reason.clone()));
+            ConnectionEvent::Closed { destination, connection_id, error, was_open } => {
+                if error.kind == RequestErrorKind::Authentication {
+                    self.auth_backoff = Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
                 }
                 if self
                     .connections
@@ -277,27 +271,27 @@ impl<M: Client> ClientDriver<M> {
                     .is_some_and(|connection| connection.connection_id == connection_id)
                 {
                     self.was_unreachable = !was_open;
-                    self.close(&destination, reason);
+                    self.close(&destination, error);
                 }
             }
         }
     }
 
-    fn close(&mut self, destination: &Destination, reason: String) {
+    fn close(&mut self, destination: &Destination, error: RequestError) {
         let Some(connection) = self.connections.remove(destination) else { return };
         connection.task.abort();
         self.received_bytes += connection.activity.received();
         self.rotation.on_connection_closed();
         for call in connection.in_flight {
-            self.fail(call, reason.clone());
+            self.fail(call, error.clone());
         }
-        self.last_failure = Some(reason);
+        self.last_failure = Some(error.message);
     }
 
-    fn fail(&mut self, call: u64, reason: String) {
+    fn fail(&mut self, call: u64, error: RequestError) {
         self.deadlines.remove(&call);
         let now_ms = self.now_ms();
-        self.client.on_result(now_ms, call, RequestResult::Failed(reason));
+        self.client.on_result(now_ms, call, RequestResult::Failed(error));
     }
 
     fn expire_requests(&mut self) {
@@ -314,7 +308,7 @@ impl<M: Client> ClientDriver<M> {
             }
         }
         for destination in late {
-            self.close(&destination, "no answer in time".to_owned());
+            self.close(&destination, RequestError::connection("no answer in time"));
         }
     }
 }

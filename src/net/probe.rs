@@ -174,7 +174,7 @@ fn probe_cluster(access: &ConnectionConfig, findings: &mut Vec<ProbeResult>) -> 
         Ok(_) => (Vec::new(), Vec::new()),
         Err(reason) => {
             // A listener that requires a login closes a connection without one.
-            record(if access.account.is_none() { "login" } else { "rights" }, Err(reason));
+            record(if access.account.is_none() { "login" } else { "rights" }, Err(reason.message));
             return Ok(());
         }
     };

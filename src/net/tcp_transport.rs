@@ -7,9 +7,9 @@
 
 use crate::config::ConnectionConfig;
 use crate::{ClientDriver, scram_users, wall_ms};
-use kafkarium_admin::{Transport, rights};
+use kafkarium_admin::{AdminError, Transport, rights};
 use kafkarium_client::metadata::MetadataCache;
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestErrorKind, RequestResult, RequestTarget};
 use kafkarium_command::{CredentialCommand, Reply};
 use kafkarium_observer::view::NewPassword;
 use kafkarium_protocol::api::ApiKey;
@@ -38,9 +38,6 @@ const BEST_EFFORT_RETRY_TIME: Duration = Duration::from_millis(1_000);
 /// The least time for a single request.
 const RETRY_TIME_MIN: Duration = Duration::from_secs(3);
 
-/// Parts of the driver's errors that no retry can solve.
-const FATAL_ERRORS: [&str; 2] = ["does not serve", "read-only"];
-
 /// One request at a time, as a machine for the driver.
 #[derive(Default)]
 struct SingleRequestClient {
@@ -51,7 +48,7 @@ struct SingleRequestClient {
     /// The timeout of the response.
     timeout_ms: u64,
     not_before_ms: u64,
-    outcome: Option<Result<Response, String>>,
+    outcome: Option<Result<Response, RequestError>>,
     addresses: Vec<(BrokerId, String, u16)>,
     known_brokers: BTreeSet<BrokerId>,
     controller: Option<BrokerId>,
@@ -190,7 +187,7 @@ impl TcpTransport {
         ConnectionConfig { is_read_only: !self.may_change, ..self.driver.config().clone() }
     }
 
-    fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
         // If no broker has ever answered, there is probably none.
         let left = if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
@@ -204,7 +201,7 @@ impl TcpTransport {
         request: Request,
         left: Duration,
         timeout_ms: u64,
-    ) -> Result<Response, String> {
+    ) -> Result<Response, RequestError> {
         let reads = is_read_only(request.api());
         let now_ms = self.driver.now_ms();
         let left_ms = u64::try_from(left.as_millis()).expect("seconds");
@@ -226,7 +223,7 @@ impl TcpTransport {
     }
 
     /// The broker for a request, once its address is known.
-    fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, String> {
+    fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, RequestError> {
         let changes = to == RequestTarget::Any && !is_read_only(api);
         let known = &self.driver.client.known_brokers;
         let found = match to {
@@ -242,7 +239,7 @@ impl TcpTransport {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker)
                 if !client.known_brokers.contains(&broker) =>
             {
-                Err(format!("there is no broker {broker}, or it is not running"))
+                Err(RequestError::connection(format!("there is no broker {broker}, or it is not running")))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
             RequestTarget::Any if changes => Ok(client.controller.map_or(to, RequestTarget::Broker)),
@@ -273,18 +270,19 @@ impl Transport for TcpTransport {
         Some(self.driver.config().denial_message(&right))
     }
 
-    fn retry_after_timeout(&mut self, reason: &str) -> bool {
+    fn retry_after_timeout(&mut self, error: &AdminError) -> bool {
         // A retry cannot solve these.
-        let is_final = self.is_auth_failed() || FATAL_ERRORS.iter().any(|message| reason.contains(message));
+        let is_final = self.is_auth_failed()
+            || matches!(error.no_response, Some(RequestErrorKind::UnsupportedApi | RequestErrorKind::ReadOnly));
         let Some(warn) = self.on_long_wait.filter(|_| !is_final) else { return false };
         if self.started_at.elapsed() > COMMAND_TIMEOUT && !std::mem::replace(&mut self.has_warned, true) {
-            warn(reason);
+            warn(&error.reason);
         }
         std::thread::sleep(CONTROLLER_BACKOFF);
         true
     }
 
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.last_request = Some(request.clone());
         let changes = to == RequestTarget::Any && !is_read_only(request.api());
         loop {
@@ -297,7 +295,7 @@ impl Transport for TcpTransport {
         }
     }
 
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         let to = self.resolve_target(to, request.api())?;
         self.request_within(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
     }

@@ -125,7 +125,8 @@ fn hold_lock(mut member: LockMember, access: &ConnectionConfig, shared: &SharedL
             Ok(end) => return shared.set_status(end),
             // A member with a claim keeps trying: the coordinator may have moved.
             Err(_) if member.is_held => {}
-            Err(failure) if (failure.is_retriable || failure.is_no_response) && began.elapsed() < ACQUIRE_TIMEOUT => {}
+            Err(failure)
+                if (failure.is_retriable || failure.no_response.is_some()) && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
                 return shared.set_status(LockStatus::Ended(member.membership, failure.into_message(&transport)));
             }

@@ -4,6 +4,7 @@
 
 use super::monitor::QueryMonitor;
 use super::range::ScanRange;
+use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{Consumer, ConsumerBatch, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_net::ClientDriver;
@@ -145,7 +146,7 @@ async fn read(
         if !batches.is_empty() && sender.send(Ok(batches)).await.is_err() {
             return;
         }
-        if let Some(reason) = driver.client.take_errors().into_iter().next() {
+        if let Some(ConsumerError { message: reason, .. }) = driver.client.take_errors().into_iter().next() {
             let _ = sender.send(Err(reason)).await;
             return;
         }

@@ -162,7 +162,7 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedStatus) ->
                 true => reason.clone(),
                 false => format!("{address}: {reason}"),
             });
-        let headline = match attached.is_login_refused() {
+        let headline = match attached.is_login_refused {
             true => format!("{name} refuses the login."),
             false => format!("No broker has answered at {name} yet."),
         };

@@ -13,7 +13,8 @@
 //! ASCII comes last, on the finished buffer.
 
 use super::attached;
-use super::headline::{self, HeadlineLevel, Tone};
+use super::headline::sentence::{HeadlineLevel, Tone};
+use super::headline::{self};
 use super::layout::{FrameLayout, WidthClass};
 use super::model::{ClusterPane, KeyEcho, Model};
 use super::numbers::{format_count, format_span};

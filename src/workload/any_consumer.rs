@@ -9,7 +9,7 @@ use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, Offs
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::Assignor;
 use kafkarium_client::member::{MemberEvent, MemberOptions, MemberProtocol};
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, ConsumerError, Output, RequestResult};
 use kafkarium_command::{Acknowledgement, AutoOffsetReset, ConsumeOptions, GroupOptions, GroupProtocol};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -131,12 +131,12 @@ impl AnyConsumer {
     }
 
     /// Permanent errors since the last call.
-    pub fn take_errors(&mut self) -> Vec<String> {
+    pub fn take_errors(&mut self) -> Vec<ConsumerError> {
         match self {
             AnyConsumer::Standalone(consumer) => consumer.take_errors(),
             AnyConsumer::Group(consumer) => {
                 let mut errors = consumer.take_errors();
-                errors.extend(consumer.member().failure().map(str::to_owned));
+                errors.extend(consumer.member().failure().cloned());
                 errors
             }
             AnyConsumer::Share(member) => member.take_errors(),

@@ -9,7 +9,7 @@ use crate::any_consumer::AnyConsumer;
 use crate::{ClockSpeed, RatePacer};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, ConsumerErrorKind, Output, RequestResult};
 use kafkarium_command::values::Rate;
 use kafkarium_command::{Acknowledgement, BackgroundConsumer};
 use kafkarium_engine::time::Instant;
@@ -57,8 +57,7 @@ impl LedgerConsumer {
         }
         for error in self.consumer.take_errors() {
             log(format_args!("got {error}"));
-            if error.contains(" at ") {
-                // A batch that cannot be read: what was in it is not known.
+            if error.kind == ConsumerErrorKind::CorruptBatch {
                 ledger.mark_unreliable(now_ms);
             }
         }

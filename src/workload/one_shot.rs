@@ -321,7 +321,7 @@ impl OneShotConsumer {
         let is_idle = has_nothing_long && !self.consume.follow;
         let is_at_end = !self.consume.follow && self.reader.is_at_end();
         self.outcome = match self.reader.take_errors().into_iter().next() {
-            Some(error) => Some(Err(error)),
+            Some(error) => Some(Err(error.message)),
             None if self.records.len() >= max || is_at_end || is_idle => Some(Ok(())),
             None if silence > super::COMMAND_TIMEOUT && self.records.is_empty() && !self.consume.follow => {
                 let reason = self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));

@@ -7,7 +7,7 @@
 
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::share::{AckOutcome, AcknowledgeType, AcquiredRange, ShareConsumer, ShareConsumerOptions};
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, ConsumerError, Output, RequestResult};
 use kafkarium_command::{Acknowledgement, ConsumeOptions};
 
 /// About how many records it gets at once (`max.poll.records`).
@@ -99,7 +99,7 @@ impl ShareMember {
     }
 
     /// Permanent errors since the last call.
-    pub fn take_errors(&mut self) -> Vec<String> {
+    pub fn take_errors(&mut self) -> Vec<ConsumerError> {
         self.consumer.take_errors()
     }
 

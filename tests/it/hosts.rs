@@ -213,7 +213,7 @@ fn normalize_reply(reply: &Reply) -> NormalizedReply {
         Reply::Done { text, data } => {
             NormalizedReply { exit_code: 0, text: normalize_text(text), data: json_shape(data) }
         }
-        Reply::Failed { reason, exit_code } => {
+        Reply::Failed { reason, exit_code, .. } => {
             NormalizedReply { exit_code: *exit_code, text: normalize_text(reason), data: String::new() }
         }
     }

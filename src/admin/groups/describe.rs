@@ -44,7 +44,7 @@ pub(super) fn describe_group(
             let found = describe_consumer_group(group, coordinator, transport)?;
             let found = if found.is_none() { describe_streams_group(group, coordinator, transport)? } else { found };
             let found = if found.is_none() { describe_other_group(group, coordinator, transport)? } else { found };
-            found.ok_or_else(|| AdminError::new(format!("there is no group {group}")))
+            found.ok_or_else(|| AdminError::with_code(ErrorCode::GroupIdNotFound, format!("there is no group {group}")))
         }
         _ => Err(check_error(group, found.error_code, found.error_message.as_ref()).expect_err("it is an error")),
     }

@@ -35,9 +35,6 @@ use topic_lock::GroupMembership;
 /// Shown for an unknown value.
 const PLACEHOLDER: &str = "–";
 
-/// Why a group cannot be deleted yet, after its name.
-pub const HAS_MEMBERS: &str = "has members";
-
 /// Offsets by topic and partition.
 type PartitionOffsets = BTreeMap<(String, i32), i64>;
 
@@ -51,7 +48,7 @@ pub fn run(command: &GroupCommand, transport: &mut dyn Transport) -> Reply {
         }
         GroupCommand::Delete { name } => with_retries(transport, |transport| delete(name, transport)),
     };
-    outcome.unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+    outcome.unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
@@ -124,7 +121,9 @@ fn fetch_committed(
 
 fn topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
     let topic = metadata(Some(name), transport)?.topics.into_iter().next();
-    let topic = topic.ok_or_else(|| AdminError::new(format!("there is no topic {name}")))?;
+    let topic = topic.ok_or_else(|| {
+        AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
+    })?;
     check_error(name, topic.error_code, None).map(|()| topic)
 }
 
@@ -269,8 +268,12 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DeleteGroups, request)?;
     let error = response.results.first().map_or(0, |result| result.error_code);
     match ErrorCode::from_code(error) {
-        ErrorCode::GroupIdNotFound => Err(AdminError::new(format!("there is no group {name}"))),
-        ErrorCode::NonEmptyGroup => Err(AdminError::new(format!("{name} {HAS_MEMBERS}: stop them first"))),
+        ErrorCode::GroupIdNotFound => {
+            Err(AdminError::with_code(ErrorCode::GroupIdNotFound, format!("there is no group {name}")))
+        }
+        ErrorCode::NonEmptyGroup => {
+            Err(AdminError::with_code(ErrorCode::NonEmptyGroup, format!("{name} has members: stop them first")))
+        }
         _ => check_error(name, error, None)
             .map(|()| Reply::with_data(format!("{name} is deleted."), json!({"group": name}))),
     }

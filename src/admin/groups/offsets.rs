@@ -129,7 +129,7 @@ pub fn commit_as_member(
 /// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
 pub fn reset_all(group: &str, to: StartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
     with_retries(transport, |transport| try_reset_all(group, to, execute, transport))
-        .unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+        .unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn try_reset_all(
@@ -169,7 +169,7 @@ pub fn reset_to(
     transport: &mut dyn Transport,
 ) -> Reply {
     with_retries(transport, |transport| try_reset_to(group, offsets, execute, transport))
-        .unwrap_or_else(|error| Reply::failed(error.into_message(transport)))
+        .unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn try_reset_to(

@@ -81,7 +81,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
             })
         }
     };
-    Some(outcome.map_or_else(|error| (Reply::failed(error.into_message(transport)), None), append_warnings))
+    Some(outcome.map_or_else(|error| (error.into_reply(transport), None), append_warnings))
 }
 
 /// The result, with the exceptions from what was requested.

@@ -14,6 +14,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 };
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
+use kafkarium_client::RequestError;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::topic_name;
 use kafkarium_command::parse_line;
@@ -185,7 +186,7 @@ impl FakeCluster {
 }
 
 impl Transport for FakeCluster {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         Ok(match &request {
             Request::Metadata(_) => self.metadata(),
             Request::ListPartitionReassignments(_) => self.list_reassignments(),
@@ -195,9 +196,9 @@ impl Transport for FakeCluster {
             Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
             Request::DescribeLogDirs(_) => match to {
                 RequestTarget::Broker(broker) => self.sizes(broker.0),
-                _ => return Err("sizes are asked of each broker".to_owned()),
+                _ => return Err(RequestError::connection("only a single broker reports sizes")),
             },
-            other => return Err(format!("{other:?}")),
+            other => return Err(RequestError::connection(format!("{other:?}"))),
         })
     }
 

@@ -15,7 +15,7 @@ pub mod validation;
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::BrokerThrottles;
-use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
 use fetch_size::FetchSizer;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -208,7 +208,7 @@ pub struct Consumer {
     not_before_ms: u64,
     records: Vec<ConsumerRecord>,
     batches: Vec<ConsumerBatch>,
-    errors: Vec<String>,
+    errors: Vec<ConsumerError>,
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
@@ -296,7 +296,7 @@ impl Consumer {
     }
 
     /// Permanent errors since the last call.
-    pub fn take_errors(&mut self) -> Vec<String> {
+    pub fn take_errors(&mut self) -> Vec<ConsumerError> {
         std::mem::take(&mut self.errors)
     }
 
@@ -351,12 +351,15 @@ impl Consumer {
                 self.needs_metadata = true;
                 let error = self.metadata.error(topic).unwrap_or(ErrorCode::None);
                 if !error.is_none() && !is_retriable(error) {
-                    self.errors.push(format!("{topic}: {error}"));
+                    self.errors.push(ConsumerError::from_code(&topic, error));
                 }
             }
             let is_missing = |number: &&i32| !found.iter().any(|partition| partition.partition == **number);
             if let Some(number) = self.options.partitions.iter().find(is_missing).filter(|_| !found.is_empty()) {
-                self.errors.push(format!("{topic} has {} partitions: there is no {number}", found.len()));
+                self.errors.push(ConsumerError::other(format!(
+                    "{topic} has {} partitions: there is no {number}",
+                    found.len()
+                )));
             }
             for partition in found {
                 let is_selected =
@@ -598,7 +601,7 @@ impl Consumer {
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
-                OffsetReset::Fail => self.errors.push(format!("{partition}: {error}")),
+                OffsetReset::Fail => self.errors.push(ConsumerError::from_code(&partition, error)),
                 reset => {
                     let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
                     position.reset(reset);
@@ -609,7 +612,7 @@ impl Consumer {
                 }
             }
         } else if !is_retriable(error) {
-            self.errors.push(format!("{partition}: {error}"));
+            self.errors.push(ConsumerError::from_code(&partition, error));
         }
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
     }
@@ -667,7 +670,7 @@ impl Consumer {
                         let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
                         self.records.extend(requested.map(known));
                     }
-                    Err(error) => self.errors.push(format!("{partition} at {}: {error}", header.base_offset)),
+                    Err(error) => self.errors.push(ConsumerError::corrupt_batch(&partition, header.base_offset, error)),
                 }
             }
             next = next.max(header.next_offset());

@@ -1,7 +1,9 @@
 //! What a consumer makes of another leader's log.
 
 use super::*;
+use crate::ConsumerError;
 use crate::OutgoingRequest;
+use crate::RequestError;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -98,7 +100,7 @@ fn after_a_truncation_it_continues_where_the_logs_diverge() {
         assert_eq!(consumer.position(&partition()), Some((2, 0)));
         assert!(!consumer.is_at_end(), "what the former leader told of its log does not count");
         assert_eq!(fetch_offset(&only_call(&mut consumer, 100)), 2);
-        assert_eq!(consumer.take_errors(), Vec::<String>::new());
+        assert_eq!(consumer.take_errors(), []);
     }
 }
 
@@ -118,7 +120,10 @@ fn an_unknown_epoch_resets_the_position() {
 fn without_a_reset_policy_a_truncation_is_an_error_and_the_position_stays() {
     let (mut consumer, call) = after_an_election(OffsetReset::Fail);
     respond(&mut consumer, 100, &call, epoch_end(ErrorCode::None, 1, 2));
-    assert_eq!(consumer.take_errors(), ["t-0: the log was cut from 2 on, and 5 was to be read next"]);
+    assert_eq!(
+        consumer.take_errors(),
+        [ConsumerError::other("t-0: the log was cut from 2 on, and 5 was to be read next".to_owned())]
+    );
     assert_eq!(consumer.poll(100).requests, []);
     assert_eq!(requested_epoch(&only_call(&mut consumer, 100 + RETRY_BACKOFF_MS)).2, 1);
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
@@ -132,7 +137,7 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
     let mut calls = consumer.poll(later_ms).requests;
     assert_eq!(calls.len(), 2, "who leads, and whether the place is there: {calls:?}");
     assert!(matches!(calls.remove(1).request, Request::Metadata(_)));
-    consumer.on_result(later_ms, calls[0].id, RequestResult::Failed("connection reset".to_owned()));
+    consumer.on_result(later_ms, calls[0].id, RequestResult::Failed(RequestError::connection("connection reset")));
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
 
@@ -240,7 +245,7 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
 #[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
     let (mut consumer, call) = near_a_follower(OffsetReset::Earliest);
-    consumer.on_result(0, call.id, RequestResult::Failed("connection reset".to_owned()));
+    consumer.on_result(0, call.id, RequestResult::Failed(RequestError::connection("connection reset")));
     let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
     assert!(
         calls
@@ -268,7 +273,11 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
             }
             // Broker 3 fails half a backoff after broker 2, every time.
             let late_ms = if call.to == RequestTarget::Broker(BrokerId(3)) { RETRY_BACKOFF_MS / 2 } else { 0 };
-            consumer.on_result(now_ms + late_ms, call.id, RequestResult::Failed("connection refused".to_owned()));
+            consumer.on_result(
+                now_ms + late_ms,
+                call.id,
+                RequestResult::Failed(RequestError::connection("connection refused")),
+            );
         }
     }
     panic!("it never requests metadata: {consumer:?}");

@@ -11,7 +11,7 @@
 use super::{Consumer, FetchPosition, OffsetReset, PendingRequest, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, topic_name};
 use crate::producer::is_retriable;
-use crate::{Output, RequestTarget};
+use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -148,8 +148,10 @@ impl Consumer {
         match self.options.reset {
             OffsetReset::Fail => {
                 let until = if is_known { format!(" from {} on", end.end_offset) } else { String::new() };
-                self.errors
-                    .push(format!("{partition}: the log was cut{until}, and {} was to be read next", pending.next));
+                self.errors.push(ConsumerError::other(format!(
+                    "{partition}: the log was cut{until}, and {} was to be read next",
+                    pending.next
+                )));
                 position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
             _ if is_known => {
@@ -166,7 +168,7 @@ impl Consumer {
         self.needs_metadata = true;
         self.check_stale_metadata(partition, error);
         if !is_retriable(error) {
-            self.errors.push(format!("{partition}: {error}"));
+            self.errors.push(ConsumerError::from_code(&partition, error));
         }
         let position = self.positions.get_mut(partition).expect("just found");
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;

@@ -12,7 +12,7 @@ use super::assignor::{Assignments, Assignor, MemberSubscription};
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
 use crate::metadata::{MetadataCache, TopicPartition};
-use crate::{Output, RequestTarget};
+use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -181,7 +181,8 @@ impl GroupMember {
     fn begin_sync(&mut self, response: &JoinGroupResponse) {
         let name = response.protocol_name.as_deref().unwrap_or_default();
         let Some(assignor) = Assignor::from_name(name) else {
-            return self.fail(format!("{}: the assignor {name} is not known here", self.options.group));
+            return self
+                .fail(ConsumerError::other(format!("{}: the assignor {name} is not known here", self.options.group)));
         };
         self.classic.assignor = Some(assignor);
         self.classic.watched = None;
@@ -284,7 +285,8 @@ impl GroupMember {
                 let partition = |(topic, partition): (String, i32)| TopicPartition { topic, partition };
                 self.apply_assignment(now_ms, given.into_iter().map(partition).collect());
             }
-            None => self.fail(format!("{}: the leader's assignment cannot be read", self.options.group)),
+            None => self
+                .fail(ConsumerError::other(format!("{}: the leader's assignment cannot be read", self.options.group))),
         }
     }
 

@@ -4,7 +4,7 @@
 //! follows.
 
 use super::{GroupMember, PendingRequest, RETRY_BACKOFF_MS};
-use crate::{Output, RequestTarget};
+use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
@@ -86,7 +86,7 @@ impl GroupMember {
                 self.coordinator = Some(broker);
                 self.not_before_ms = now_ms;
             }
-            CoordinatorOutcome::Fatal(error) => self.fail(format!("{}: {error}", self.options.group)),
+            CoordinatorOutcome::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
             _ => {}
         }
     }
@@ -116,7 +116,7 @@ impl GroupMember {
                 self.member_id.clear();
                 self.rejoin_as_new(now_ms);
             }
-            CoordinatorOutcome::Fatal(error) => self.fail(format!("{}: {error}", self.options.group)),
+            CoordinatorOutcome::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
         }
         false
     }

@@ -18,7 +18,7 @@ mod reconcile;
 mod tests;
 
 use crate::metadata::TopicPartition;
-use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
 use assignor::Assignor;
 use classic::ClassicState;
 use kafkarium_protocol::codec::{Request, Response};
@@ -200,7 +200,7 @@ pub struct GroupMember {
     commit_at_ms: u64,
     is_commit_requested: bool,
     leaving: LeaveState,
-    failure: Option<String>,
+    failure: Option<ConsumerError>,
     events: Vec<MemberEvent>,
 }
 
@@ -317,8 +317,8 @@ impl GroupMember {
     }
 
     /// Why it cannot be a member.
-    pub fn failure(&self) -> Option<&str> {
-        self.failure.as_deref()
+    pub fn failure(&self) -> Option<&ConsumerError> {
+        self.failure.as_ref()
     }
 
     fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: PendingRequest) {
@@ -335,9 +335,9 @@ impl GroupMember {
     }
 
     /// It cannot be a member, and why.
-    fn fail(&mut self, reason: String) {
+    fn fail(&mut self, error: ConsumerError) {
         self.lose_partitions();
-        self.failure = Some(reason);
+        self.failure = Some(error);
         self.leaving = LeaveState::Left;
     }
 

@@ -8,7 +8,7 @@
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, OffsetAndEpoch, PendingRequest, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, topic_name};
-use crate::{Output, RequestTarget};
+use crate::{ConsumerError, Output, RequestTarget};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
@@ -87,7 +87,7 @@ impl GroupMember {
                         let start = own.copied().or(known);
                         positions.insert(partition, start);
                     }
-                    CoordinatorOutcome::Fatal(error) => self.fail(format!("{partition}: {error}")),
+                    CoordinatorOutcome::Fatal(error) => self.fail(ConsumerError::from_code(&partition, error)),
                     _ => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
                 }
             }

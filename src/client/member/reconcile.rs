@@ -10,7 +10,7 @@
 use super::coordinator::CoordinatorOutcome;
 use super::{GroupMember, MemberEvent, PendingRequest, RETRY_BACKOFF_MS};
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::{Output, RequestTarget};
+use crate::{ConsumerError, ConsumerErrorKind, Output, RequestTarget};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafkarium_protocol::codec::{Request, Response};
@@ -201,7 +201,8 @@ impl GroupMember {
         };
         if let CoordinatorOutcome::Fatal(error) = outcome {
             let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
-            return self.fail(format!("{}: {}{message}", self.options.group, describe_error(error)));
+            let message = format!("{}: {}{message}", self.options.group, describe_error(error));
+            return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
         if outcome != CoordinatorOutcome::Success {
             self.reconciling.reported = None;

@@ -3,6 +3,7 @@
 use super::out_of_order::OUT_OF_ORDER_MAX;
 use super::*;
 use crate::OutgoingRequest;
+use crate::RequestError;
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -51,7 +52,7 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
     let (mut producer, first) = ready(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
     assert_eq!(epoch_and_sequence(&first), (0, 0));
     send(&mut producer, 900);
-    producer.on_result(1_200, first.id, RequestResult::Failed("no answer in time".to_owned()));
+    producer.on_result(1_200, first.id, RequestResult::Failed(RequestError::connection("no answer in time")));
     let calls = producer.poll(1_250).requests;
     let response = producer.take_deliveries();
     assert_eq!(
@@ -121,7 +122,11 @@ fn out_of_order(
             }
             match metadata_for(request.to) {
                 Some(response) => respond(&mut producer, now_ms, &request, response),
-                None => producer.on_result(now_ms, request.id, RequestResult::Failed("no answer in time".to_owned())),
+                None => producer.on_result(
+                    now_ms,
+                    request.id,
+                    RequestResult::Failed(RequestError::connection("no answer in time")),
+                ),
             }
         }
     }
@@ -160,7 +165,7 @@ fn a_deposed_leader_that_alone_can_be_reached_is_not_believed() {
 #[test]
 fn without_a_leader_metadata_is_requested_at_intervals() {
     let (mut producer, first) = ready(ProducerOptions::default());
-    producer.on_result(10, first.id, RequestResult::Failed("connection reset".to_owned()));
+    producer.on_result(10, first.id, RequestResult::Failed(RequestError::connection("connection reset")));
     let mut now_ms = 10;
     let mut request = 0;
     while now_ms < 1_010 {

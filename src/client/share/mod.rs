@@ -13,7 +13,7 @@ mod responses;
 
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
 use kafka_protocol::messages::share_acknowledge_request as acknowledge;
 use kafka_protocol::messages::share_fetch_request as fetch;
 use kafka_protocol::messages::{
@@ -172,7 +172,7 @@ pub struct ShareConsumer {
     delivered: Vec<AcquiredRange>,
     records: Vec<ConsumerRecord>,
     ack_results: Vec<AckResult>,
-    errors: Vec<String>,
+    errors: Vec<ConsumerError>,
 }
 
 impl ShareConsumer {
@@ -254,7 +254,7 @@ impl ShareConsumer {
     }
 
     /// Errors that a correct cluster never returns.
-    pub fn take_errors(&mut self) -> Vec<String> {
+    pub fn take_errors(&mut self) -> Vec<ConsumerError> {
         std::mem::take(&mut self.errors)
     }
 
@@ -591,7 +591,7 @@ impl ShareConsumer {
                 self.epoch = 0;
                 self.assigned.clear();
             }
-            error => self.errors.push(format!("{error} at a heartbeat in epoch {epoch}")),
+            error => self.errors.push(ConsumerError::other(format!("{error} at a heartbeat in epoch {epoch}"))),
         }
     }
 }

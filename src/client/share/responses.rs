@@ -1,6 +1,7 @@
 //! Handles the responses of a share group's leaders: acquired records, and the results of acknowledgements.
 
 use super::{AckOutcome, AcquiredRange, PendingRequest, RETRY_BACKOFF_MS, ShareConsumer, ShareSessionState};
+use crate::ConsumerError;
 use crate::consumer::ConsumerRecord;
 use crate::metadata::TopicPartition;
 use kafka_protocol::messages::ShareFetchResponse;
@@ -120,7 +121,9 @@ impl ShareConsumer {
                         headers.any(|header| (header.base_offset..header.next_offset()).contains(&offset))
                     };
                     if first > last || !is_there(first) || !is_there(last) {
-                        self.errors.push(format!("{first} to {last} of {partition} without the records"));
+                        self.errors.push(ConsumerError::other(format!(
+                            "{first} to {last} of {partition} without the records"
+                        )));
                     }
                     if self.options.keeps_records {
                         self.store_records(&partition, first..=last, &batches);
@@ -160,7 +163,7 @@ impl ShareConsumer {
                     let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
                     self.records.extend(assigned.map(known));
                 }
-                Err(error) => self.errors.push(format!("{partition} at {base}: {error}")),
+                Err(error) => self.errors.push(ConsumerError::corrupt_batch(&partition, base, error)),
             }
         }
     }

@@ -195,9 +195,9 @@ impl AttachedCluster {
     /// Names the missing right in a failure, if one is missing.
     fn explain_missing_acl(&self, reply: Reply, of_topic: AccessRight, group: Option<&str>) -> Reply {
         match reply {
-            Reply::Failed { reason, exit_code } => {
+            Reply::Failed { reason, exit_code, error_code } => {
                 let reason = self.inner.options.access.explain_denial(reason, of_topic, group);
-                Reply::Failed { reason, exit_code }
+                Reply::Failed { reason, exit_code, error_code }
             }
             done => done,
         }

@@ -147,7 +147,7 @@ impl ObserverFeed {
                     Some(None) => Some(BrokerState::Running),
                     None => None,
                 },
-                (Some(silence), false) => silent(&silence.reason),
+                (Some(silence), false) => silent(&silence.error.message),
                 (None, false) if poller.responding.contains_key(&id) => Some(BrokerState::Running),
                 (None, false) if poller.remote.nodes.get(&id).is_none_or(|node| !node.is_listed) => silent(NOT_LISTED),
                 // Too many to ask at once: the metadata names only brokers that are not fenced.

@@ -5,6 +5,8 @@ use super::poller::{PollScope, Poller, WatchedPredicate};
 use super::remote_state::{GroupKind, MIN_ISR, RemoteBroker};
 use kafkarium_admin::reassignment::Reassigner;
 use kafkarium_admin::rights::AccessRight;
+use kafkarium_client::RequestError;
+use kafkarium_client::RequestErrorKind;
 use kafkarium_command::Predicate;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_net::ClientDriver;
@@ -307,8 +309,11 @@ impl ObservedCluster {
         poll_status.attached.silent_from_start = self.feed.silent_from_start.iter().copied().collect();
         let is_silent =
             poll_status.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
+        let errors = if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
+        poll_status.attached.is_login_refused =
+            errors.iter().any(|(_, error)| error.kind == RequestErrorKind::Authentication);
         poll_status.attached.connection_errors =
-            if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
+            errors.into_iter().map(|(address, error)| (address, error.message)).collect();
         let is_known = |id: &_| poller.responding.contains_key(id) || poller.silent.contains_key(id);
         poll_status.is_complete = remote.metadata_ms.is_some()
             && remote.nodes.keys().all(is_known)
@@ -508,12 +513,12 @@ impl ObservedCluster {
 }
 
 /// The brokers that do not answer, and why.
-fn unresponsive_brokers(poller: &Poller, servers: &str) -> Vec<(String, String)> {
+fn unresponsive_brokers(poller: &Poller, servers: &str) -> Vec<(String, RequestError)> {
     let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::RemoteBroker)| {
         let silence = poller.silent.get(id)?;
-        Some((format!("{}:{}", node.host, node.port), silence.reason.clone()))
+        Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
     };
-    let mut all: Vec<(String, String)> = poller.remote.nodes.iter().filter_map(of_broker).collect();
+    let mut all: Vec<_> = poller.remote.nodes.iter().filter_map(of_broker).collect();
     if let Some(reason) = poller.bootstrap_error.as_ref().filter(|_| all.is_empty()) {
         all.push((servers.to_owned(), reason.clone()));
     }

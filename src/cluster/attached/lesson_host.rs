@@ -8,7 +8,6 @@
 
 use crate::attached::{AttachedBackend, AttachedCluster, unsupported_reason};
 use crate::player::{LessonHost, is_same_output};
-use kafkarium_admin::groups::HAS_MEMBERS;
 use kafkarium_command::predicate::{Comparison, GroupMetric, PartitionMetric, PredicateResult};
 use kafkarium_command::{
     BrokerSelector, Command, ConsumeCommand, GroupCommand, Predicate, ProduceCommand, Reply, TopicCommand, parse_line,
@@ -16,6 +15,7 @@ use kafkarium_command::{
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::lesson_model::{Lesson, LessonLine, LineAction};
 use kafkarium_observer::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
+use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,8 +30,9 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 const MIN_SESSION_TIMEOUT: Duration = Duration::from_secs(6);
 /// States of groups that last as long as a few requests.
 const TRANSIENT_STATES: [&str; 4] = ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"];
-/// Parts of the errors about a topic or group that does not exist.
-const NOT_FOUND_ERRORS: [&str; 3] = ["UNKNOWN_TOPIC", "no topic", "no group"];
+/// The errors about a topic or group that does not exist.
+const NOT_FOUND_ERRORS: [ErrorCode; 3] =
+    [ErrorCode::UnknownTopicOrPartition, ErrorCode::UnknownTopicId, ErrorCode::GroupIdNotFound];
 /// Lessons have fewer partitions.
 const ROWS_MAX: usize = 100;
 /// How often the state of a machine is checked.
@@ -248,7 +249,7 @@ impl AttachedLessonHost {
         let until = Instant::now() + WAIT_TIMEOUT;
         loop {
             match self.cluster.execute_command(command.clone()) {
-                Reply::Failed { reason, .. } if reason.contains(HAS_MEMBERS) && Instant::now() < until => {
+                Reply::Failed { error_code: Some(ErrorCode::NonEmptyGroup), .. } if Instant::now() < until => {
                     std::thread::sleep(POLL_INTERVAL);
                 }
                 reply => return reply,
@@ -273,7 +274,9 @@ impl AttachedLessonHost {
         for command in topics.chain(groups).chain([with_timeouts(recovered)]) {
             match self.execute_with_retry(&command) {
                 // The lesson did not get that far, or deleted it itself.
-                Reply::Failed { reason, .. } if !NOT_FOUND_ERRORS.iter().any(|text| reason.contains(text)) => {
+                Reply::Failed { reason, error_code, .. }
+                    if !error_code.is_some_and(|code| NOT_FOUND_ERRORS.contains(&code)) =>
+                {
                     left.push(reason);
                 }
                 _ => {}

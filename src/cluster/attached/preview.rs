@@ -271,9 +271,9 @@ mod tests {
     struct RecordingTransport(Vec<Request>);
 
     impl Transport for RecordingTransport {
-        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, String> {
+        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, RequestError> {
             self.0.push(request);
-            Err("noted".to_owned())
+            Err(RequestError::connection("recorded"))
         }
         fn wait(&mut self, _: Duration) -> bool {
             false

@@ -50,7 +50,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         (watch.observer.controller(), watch.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
     };
     let headline = match (health, controller) {
-        (ClusterHealth::Unreachable, _) if attached.is_login_refused() => format!("{name}: login refused"),
+        (ClusterHealth::Unreachable, _) if attached.is_login_refused => format!("{name}: login refused"),
         (ClusterHealth::Unreachable, _) => format!("{name}: no broker answers"),
         (_, Some(id)) => format!("{name}: {up} of {} brokers answer, {id} is the controller", view.brokers.len()),
         (_, None) => format!("{name}: {up} of {} brokers answer", view.brokers.len()),

@@ -15,7 +15,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::topic_name;
-use kafkarium_client::{Client, OutgoingRequest, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
 use kafkarium_command::timeouts::kafka_defaults;
 use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
 use kafkarium_observer::view::{
@@ -162,7 +162,10 @@ impl FakeCluster {
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
-            return RequestResult::Failed(format!("kafka:{}: Connection refused (os error 111)", 9_000 + broker));
+            return RequestResult::Failed(RequestError::connection(format!(
+                "kafka:{}: Connection refused (os error 111)",
+                9_000 + broker
+            )));
         }
         let refused = self.refused.get(&call.request.api()).map_or(0, |error| error.code());
         let response = match &call.request {
@@ -176,9 +179,9 @@ impl FakeCluster {
             }
             Request::DescribeQuorum(_) if self.controller.is_some() => self.quorum(self.controller.unwrap_or(-1)),
             other => {
-                return RequestResult::Failed(format!(
-                    "the cluster does not serve {} in a version that we know",
-                    other.api().name()
+                return RequestResult::Failed(RequestError::new(
+                    RequestErrorKind::UnsupportedApi,
+                    format!("the cluster does not serve {} in a version that we know", other.api().name()),
                 ));
             }
         };
@@ -375,8 +378,8 @@ fn a_failure_keeps_its_cause_and_loses_the_address() {
     ] {
         let mut poller = Poller::new(20);
         let call = poller.poll(0).requests.remove(0);
-        poller.on_result(10, call.id, RequestResult::Failed(error.to_owned()));
-        assert_eq!(poller.bootstrap_error.as_deref(), Some(expected));
+        poller.on_result(10, call.id, RequestResult::Failed(RequestError::connection(error)));
+        assert_eq!(poller.bootstrap_error, Some(RequestError::connection(expected)));
     }
 }
 

@@ -142,7 +142,8 @@ fn remove_broker(host: &mut impl Host, id: BrokerId) -> Result<(), Reply> {
     }
     host.stop_broker(id, StopMode::Stop);
     let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
-    let result = host.transport()?.send(RequestTarget::Any, Request::UnregisterBroker(request))?;
+    let result =
+        host.transport()?.send(RequestTarget::Any, Request::UnregisterBroker(request)).map_err(Reply::failed)?;
     match result {
         Response::UnregisterBroker(response) if response.error_code == 0 => Ok(host.forget_broker(id)?),
         Response::UnregisterBroker(response) => {

@@ -302,7 +302,7 @@ fn try_execute(host: &mut impl Host, command: &Command) -> CommandResult {
 fn undo_reply(undo: &Command, reply: Reply) -> Reply {
     match reply {
         Reply::Done { text, data } => Reply::Done { text: format!("`{undo}`: {text}"), data },
-        Reply::Failed { reason, exit_code } => Reply::Failed { reason: format!("`{undo}`: {reason}"), exit_code },
+        Reply::Failed { reason, exit_code, .. } => Reply::failed_with(exit_code, format!("`{undo}`: {reason}")),
     }
 }
 

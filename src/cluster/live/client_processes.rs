@@ -14,7 +14,7 @@ use kafkarium_observer::observation::client_traffic::LocalProcess;
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};

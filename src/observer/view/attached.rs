@@ -22,18 +22,13 @@ pub struct AttachedStatus {
     pub last_response_age_ms: Option<u64>,
     /// The error of each address while no broker answers; empty otherwise.
     pub connection_errors: Vec<(String, String)>,
+    /// One of those errors is a refused login.
+    pub is_login_refused: bool,
     pub missing: Vec<MissingData>,
     /// Brokers that have not answered since the first request to them: the start of the outage is unknown.
     pub silent_from_start: Vec<BrokerId>,
     /// A request for data in view has no response yet.
     pub is_loading: bool,
-}
-
-impl AttachedStatus {
-    /// Whether a broker answers, but refuses our login.
-    pub fn is_login_refused(&self) -> bool {
-        self.connection_errors.iter().any(|(_, reason)| reason.contains("login refused"))
-    }
 }
 
 /// Data that is missing.

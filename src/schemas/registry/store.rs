@@ -184,7 +184,8 @@ fn on_delivery(in_flight: &mut VecDeque<PendingWrite>, record: u64, outcome: Res
 /// Applies new records.
 fn apply_records(reader: &mut ClientDriver<Consumer>, shared: &SharedState) {
     let records = reader.client.take_records();
-    let error = reader.client.take_errors().into_iter().next().or_else(|| reader.last_failure().map(str::to_owned));
+    let error = reader.client.take_errors().into_iter().next().map(|error| error.message);
+    let error = error.or_else(|| reader.last_failure().map(str::to_owned));
     let mut replayed = shared.lock();
     for record in records {
         let record = record.record;

@@ -151,9 +151,9 @@ impl TransactionalProcessor {
             ));
         }
         let mut errors = self.source.client.take_errors();
-        errors.extend(self.source.client.member().failure().map(str::to_owned));
-        if let Some(reason) = errors.into_iter().next() {
-            return Err(reason);
+        errors.extend(self.source.client.member().failure().cloned());
+        if let Some(error) = errors.into_iter().next() {
+            return Err(error.message);
         }
         let records = self.source.client.take_records(usize::MAX);
         self.waiting_bytes += records.iter().map(record_size).sum::<usize>();

@@ -50,7 +50,7 @@ async fn read_updates(
         driver.step(POLL_TIMEOUT).await;
         let records = driver.client.take_records();
         let update = match driver.client.take_errors().into_iter().next() {
-            Some(reason) => Err(reason),
+            Some(error) => Err(error.message),
             None if records.is_empty() => continue,
             None => Ok(records),
         };

@@ -1,6 +1,6 @@
 //! The headline of an attached cluster if a broker does not answer.
 
-use super::{Headline, HeadlineLevel, bad, headline, plain, strong};
+use super::sentence::{Headline, HeadlineLevel, bad, headline, plain, strong};
 use crate::numbers::{format_span, format_time, plural};
 use kafkarium_observer::view::{ClusterView, ExplainSubject};
 
@@ -37,7 +37,7 @@ pub(super) fn down_since_attach(view: &ClusterView) -> Option<Headline> {
 pub(super) fn no_response(view: &ClusterView) -> Option<Headline> {
     let attached = view.host.attached.as_ref().filter(|attached| !attached.connection_errors.is_empty())?;
     let name = &view.host.name;
-    if attached.is_login_refused() {
+    if attached.is_login_refused {
         let sentence = vec![bad(format!("{name} refuses the login."))];
         return Some(headline("LOGIN REFUSED", HeadlineLevel::Bad, [sentence.clone(), sentence.clone(), sentence]));
     }

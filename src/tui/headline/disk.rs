@@ -1,6 +1,6 @@
 //! Headlines about records that a disk has lost: for good, or until they are fetched again.
 
-use super::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
+use super::sentence::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
 use crate::numbers::format_offset;
 use kafkarium_observer::view::{ClusterView, DiskLoss};
 

@@ -103,7 +103,7 @@ fn lines(theme: &Theme, subject: &ExplainSubject, view: &ClusterView, width: u16
     if explanation.is_none_or(|explanation| explanation.steps.is_empty()) {
         let headline = headline::cluster_headline(view);
         let text: String = headline.variants[2].iter().map(|(_, text)| text.as_str()).collect();
-        let calm = headline.level == headline::HeadlineLevel::Good;
+        let calm = headline.level == headline::sentence::HeadlineLevel::Good;
         let reason = if calm { "Nothing is wrong, so there is nothing to explain." } else { &text };
         lines.extend(
             wrap(reason, width.saturating_sub(6)).into_iter().map(|text| vec![styled(text, theme.fg(ColorRole::Text))]),

@@ -1,7 +1,7 @@
 //! Short messages at the bottom right: at most two, for six seconds. Errors stay until `Esc`.
 
 use crate::glyphs;
-use crate::headline::HeadlineLevel;
+use crate::headline::sentence::HeadlineLevel;
 use crate::pen::{Pen, wrap};
 use crate::theme::{Background, ColorRole};
 use kafkarium_observer::view::{BrokerId, PartitionName};

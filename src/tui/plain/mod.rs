@@ -11,7 +11,8 @@
 pub mod lesson;
 pub mod sentences;
 
-use super::headline::{self, HeadlineLevel};
+use super::headline::sentence::HeadlineLevel;
+use super::headline::{self};
 use super::numbers::{format_count, format_event_time, format_time, plural};
 use kafkarium_observer::view::{ClockMode, ClusterView, EventKind, LedgerView, TimelineEvent};
 use std::collections::BTreeMap;

@@ -22,7 +22,7 @@ pub mod records;
 pub(crate) mod topics;
 pub(crate) mod wire;
 
-use super::headline::Headline;
+use super::headline::sentence::Headline;
 use super::keymap::{KeyBinding, KeyTable, help_only};
 use super::layout::{FrameLayout, TimelineShare};
 use super::list::ListMove;

@@ -1,7 +1,7 @@
 //! Messages from the cluster: a new view, or the reply to a command.
 
 use super::{push_toast, show_toast};
-use crate::headline::HeadlineLevel;
+use crate::headline::sentence::HeadlineLevel;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::{Overlay, confirm::OutputDialog, toast::Toast};

@@ -13,7 +13,7 @@ pub(super) mod time;
 
 use super::attached;
 use super::commands::{self, LocalCommand};
-use super::headline::HeadlineLevel;
+use super::headline::sentence::HeadlineLevel;
 use super::keymap::{self, KeyBinding, Requirement};
 use super::model::{KeyEcho, Model};
 use super::msg::{Cmd, DialogOutcome, Msg};

@@ -6,7 +6,7 @@
 //! Simulated clusters rewind themselves: they get the time of an event, of a mark, or at the mouse.
 
 use super::show_toast;
-use crate::headline::HeadlineLevel;
+use crate::headline::sentence::HeadlineLevel;
 use crate::list::ListMove;
 use crate::model::{ClusterPane, Model, PastPosition};
 use crate::msg::Cmd;

@@ -51,7 +51,7 @@ pub(super) async fn read_existing(
         }
         records.extend(new);
         if let Some(error) = driver.client.take_errors().into_iter().next() {
-            return Err(error);
+            return Err(error.message);
         }
         if last_received.elapsed() > IDLE_TIMEOUT {
             if records.is_empty() {

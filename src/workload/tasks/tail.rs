@@ -138,7 +138,7 @@ async fn read(
         driver.step(POLL_TIMEOUT).await;
         let records = driver.client.take_records();
         if let Some(error) = driver.client.take_errors().into_iter().next_back() {
-            last_error = Some((Instant::now(), error));
+            last_error = Some((Instant::now(), error.message));
         }
         // A temporary error is forgotten after a while.
         last_error = last_error.filter(|(at, _)| records.is_empty() && at.elapsed() < IDLE_TIMEOUT * 2);

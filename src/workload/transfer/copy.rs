@@ -5,6 +5,8 @@
 use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, transfer_producer};
 use crate::to_tail_record;
 use kafkarium_admin::groups::topic_lock::GroupMembership;
+use kafkarium_client::ConsumerError;
+use kafkarium_client::ConsumerErrorKind;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
 use kafkarium_client::copying::Copier;
 use kafkarium_client::metadata::TopicPartition;
@@ -82,9 +84,9 @@ pub async fn run(
             else => tokio::time::sleep(LINGER).await,
         }
         take_batches(&mut source.client, copying);
-        if let Some(reason) = source.client.take_errors().into_iter().next() {
+        if let Some(ConsumerError { kind, message: reason }) = source.client.take_errors().into_iter().next() {
             // A new run finds out which records are gone, or that the topic was created again.
-            let is_lost = reason.ends_with(&ErrorCode::OffsetOutOfRange.to_string());
+            let is_lost = kind == ConsumerErrorKind::Broker(ErrorCode::OffsetOutOfRange);
             return if is_lost { TransferOutcome::Aborted(reason) } else { TransferOutcome::Failed(reason) };
         }
         if let Err(end) = advance_transaction(&mut target.client, copying, (&options.group, claim), began.elapsed()) {

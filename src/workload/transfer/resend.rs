@@ -8,6 +8,7 @@ use super::{
 };
 use crate::to_tail_record;
 use kafkarium_admin::groups::topic_lock::GroupMembership;
+use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, ProcessedOffsets, is_error_header};
 use kafkarium_client::member::OffsetAndEpoch;
@@ -157,7 +158,7 @@ pub async fn run(
             else => tokio::task::yield_now().await,
         }
         resender.waiting.extend(source.client.take_records());
-        if let Some(reason) = source.client.take_errors().into_iter().next() {
+        if let Some(ConsumerError { message: reason, .. }) = source.client.take_errors().into_iter().next() {
             break TransferOutcome::Failed(reason);
         }
         match target.client.take_outcome() {

@@ -28,7 +28,7 @@ use fake::{FakeCluster, Scenario};
 use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, PartitionName};
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::driver::{BackendResult, execute_on_backend};
-use kafkarium_tui::headline::HeadlineLevel;
+use kafkarium_tui::headline::sentence::HeadlineLevel;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};

@@ -9,7 +9,7 @@ use kafkarium_command::{CommandOutcome, ProduceDraft, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::driver::{BackendResult, execute_on_backend};
-use kafkarium_tui::headline::HeadlineLevel;
+use kafkarium_tui::headline::sentence::HeadlineLevel;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::Model;
 use kafkarium_tui::msg::{Cmd, Msg};

@@ -4,6 +4,7 @@ mod reconciling;
 
 use super::*;
 use crate::OutgoingRequest;
+use crate::RequestError;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -76,7 +77,7 @@ impl ScriptedMember {
     }
 
     fn fail(&mut self, call: &OutgoingRequest) {
-        self.member.on_result(self.now_ms, call.id, RequestResult::Failed("reset".to_owned()));
+        self.member.on_result(self.now_ms, call.id, RequestResult::Failed(RequestError::connection("reset")));
         self.poll();
     }
 
@@ -476,7 +477,7 @@ fn a_static_member_that_was_replaced_is_over() {
     script.respond_heartbeat(ErrorCode::FencedInstanceId);
     assert_eq!(script.events(), [MemberEvent::Lost(parts(&[0]))]);
     assert!(script.member.has_left());
-    assert_eq!(script.member.failure(), Some("billing: FENCED_INSTANCE_ID"));
+    assert_eq!(script.member.failure().expect("a failure").message, "billing: FENCED_INSTANCE_ID");
     script.wait(10_000);
     assert!(script.calls.is_empty(), "it says nothing any more: {:?}", script.calls);
 }

@@ -210,5 +210,8 @@ fn an_instance_id_in_use_is_rejected_with_a_message() {
     let mut script = ScriptedMember::reconciling(|options| options.instance = Some("till-1".to_owned()));
     script.respond_find_coordinator(2);
     script.respond_error(ErrorCode::UnreleasedInstanceId);
-    assert_eq!(script.member.failure(), Some("billing: another member of this instance id is in the group"));
+    assert_eq!(
+        script.member.failure().expect("a failure").message,
+        "billing: another member of this instance id is in the group"
+    );
 }

@@ -11,7 +11,7 @@ mod poll_kind;
 use super::budget::RequestBudget;
 use super::remote_state::{GroupKind, RemoteState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestErrorKind, RequestResult, RequestTarget};
 use kafkarium_command::Predicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::Address;
@@ -53,8 +53,6 @@ const GROUPS_TOPIC: &str = "__consumer_offsets";
 const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 /// At most this many groups, transactional ids and topics are described.
 const DETAILS_MAX: usize = 100;
-/// A part of the driver's error for an API that a broker does not have.
-const UNSUPPORTED_API_TEXT: &str = "does not serve";
 
 /// A statement that a caller waits for, judged by later responses only.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,7 +88,7 @@ pub(super) struct PollScope {
 /// Why a broker does not answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct BrokerSilence {
-    pub(super) reason: String,
+    pub(super) error: RequestError,
     pub(super) since_ms: u64,
     /// When it answered last.
     pub(super) last_response_ms: Option<u64>,
@@ -129,7 +127,7 @@ pub(super) struct Poller {
     /// Brokers that answer, and when they did last.
     pub(super) responding: BTreeMap<BrokerId, u64>,
     /// Why no broker answers at the configured addresses.
-    pub(super) bootstrap_error: Option<String>,
+    pub(super) bootstrap_error: Option<RequestError>,
     /// How many requests were sent.
     pub(super) sent: u64,
     /// How long answers take at the most, of late, in milliseconds.
@@ -560,6 +558,7 @@ impl Poller {
     /// Records that the cluster does not support a kind of request.
     fn mark_unsupported(&mut self, kind: PollKind, reason: String) {
         self.unsupported.insert(kind.name());
+        self.remote.is_zookeeper |= kind == PollKind::Quorum;
         if let Some(part) = kind.view_part() {
             self.remote.mark_unavailable(part, reason, "");
         }
@@ -569,14 +568,14 @@ impl Poller {
         (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1)
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: &InFlightPoll, reason: String) {
-        if reason.contains(UNSUPPORTED_API_TEXT) {
+    fn on_failure(&mut self, now_ms: u64, pending: &InFlightPoll, error: RequestError) {
+        if error.kind == RequestErrorKind::UnsupportedApi {
             // An answer all the same.
-            return self.mark_unsupported(pending.kind, reason);
+            return self.mark_unsupported(pending.kind, error.message);
         }
         if let PollKind::CommittedOffsets(_) = pending.kind
             && !self.one_group_at_a_time
-            && reason.contains("version")
+            && error.kind == RequestErrorKind::UnsupportedField
         {
             self.one_group_at_a_time = true;
             return;
@@ -588,11 +587,11 @@ impl Poller {
                 self.remote.on_quorum_failure();
             }
         }
-        let reason = short_reason(&reason);
+        let error = RequestError::new(error.kind, short_reason(&error.message));
         match pending.to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
                 if let Some(silence) = self.silent.get_mut(&broker) {
-                    silence.reason = reason;
+                    silence.error = error;
                     return;
                 }
                 self.poll_faster(now_ms);
@@ -602,14 +601,14 @@ impl Poller {
                 if matches!(pending.kind, PollKind::Probe(_)) {
                     self.suspect.remove(&broker);
                     let last_response_ms = self.responding.remove(&broker);
-                    self.silent.insert(broker, BrokerSilence { reason, since_ms: now_ms, last_response_ms });
+                    self.silent.insert(broker, BrokerSilence { error, since_ms: now_ms, last_response_ms });
                     // The new leaders are needed at once.
                     self.last_sent_ms.retain(|kind, _| {
                         !matches!(kind, PollKind::Metadata | PollKind::Quorum | PollKind::MetadataInView)
                     });
                 }
             }
-            RequestTarget::Any => self.bootstrap_error = Some(reason),
+            RequestTarget::Any => self.bootstrap_error = Some(error),
         }
     }
 }
@@ -696,7 +695,7 @@ impl Client for Poller {
                 }
                 self.on_response(now_ms, &pending, &response);
             }
-            RequestResult::Failed(reason) => self.on_failure(now_ms, &pending, reason),
+            RequestResult::Failed(error) => self.on_failure(now_ms, &pending, error),
         }
     }
 }

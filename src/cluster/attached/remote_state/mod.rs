@@ -72,6 +72,8 @@ pub(super) struct RemoteState {
     pub(super) metadata_ms: Option<u64>,
     /// The controller that the metadata names. With KRaft it is any broker (KIP-590).
     controller: Option<BrokerId>,
+    /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
+    pub(super) is_zookeeper: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, ReplicaLogInfo>>,
     high_watermarks: BTreeMap<PartitionId, HighWatermark>,
     pub(super) quorum: Option<RemoteQuorum>,

@@ -134,10 +134,8 @@ impl RemoteState {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
             let is_controller = self.controller == Some(broker) && self.unavailable.contains_key(&DataKind::Quorum);
-            let is_zookeeper =
-                self.unavailable.get(&DataKind::Quorum).is_some_and(|unseen| unseen.reason.contains("does not serve"));
             let role = QuorumRole::Leader;
-            return match is_controller && is_zookeeper {
+            return match is_controller && self.is_zookeeper {
                 true => QuorumSnapshot { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },
                 false => unknown_quorum(),
             };

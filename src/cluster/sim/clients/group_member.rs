@@ -9,6 +9,7 @@
 use super::processor::TransactionalProcessor;
 use super::{ClientContext, SimClientId};
 use kafkarium_client::Client;
+use kafkarium_client::ConsumerErrorKind;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::Assignor;
@@ -17,6 +18,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TransactionOptions;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
+use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -34,8 +36,8 @@ const LEAVE_TIMEOUT_MS: u64 = 1_500;
 const SETTLING_MS: u64 = 100;
 /// Errors that a correct member can get: another process has its instance id, or its group has changed to the other
 /// protocol since it was removed.
-const EXPECTED_ERRORS: [&str; 3] =
-    ["FENCED_INSTANCE_ID", "another member of this instance id", "is not a consumer group"];
+const EXPECTED_ERRORS: [ErrorCode; 3] =
+    [ErrorCode::FencedInstanceId, ErrorCode::UnreleasedInstanceId, ErrorCode::GroupIdNotFound];
 
 /// How members of a group share partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -278,9 +280,9 @@ impl SimGroupMember {
 
     /// It has left, or the coordinator refused it.
     fn on_member_exit(&mut self, now: Instant) {
-        let failure = self.consumer().and_then(|consumer| consumer.member().failure()).map(str::to_owned);
+        let failure = self.consumer().and_then(|consumer| consumer.member().failure()).cloned();
         if let Some(failure) = failure {
-            if !EXPECTED_ERRORS.iter().any(|expected| failure.contains(expected)) {
+            if !matches!(failure.kind, ConsumerErrorKind::Broker(code) if EXPECTED_ERRORS.contains(&code)) {
                 self.violation.get_or_insert(format!("a member that does everything right got {failure}"));
             }
             self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);

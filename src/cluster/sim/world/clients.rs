@@ -9,7 +9,7 @@ use super::{PendingRequest, PowerState, SimEvent, StepOutcome, World, wall_time}
 use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, ConnectionKey, SimConnection};
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
-use kafkarium_client::{OutgoingRequest, RequestResult, newest_version};
+use kafkarium_client::{OutgoingRequest, RequestError, RequestResult, newest_version};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
@@ -402,13 +402,13 @@ impl World {
             .route(call.to, client.is_producer_call(call.id))
             .filter(|route| self.nodes.contains_key(&route.broker));
         let Some(route) = route else {
-            client.on_result(now, call.id, RequestResult::Failed("the address is not known".to_owned()));
+            client.on_result(now, call.id, RequestResult::Failed(RequestError::connection("the address is not known")));
             return false;
         };
         if client.connections.connection(route).is_none() {
             if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
                 let reason = format!("broker {}: its certificate has expired", route.broker);
-                client.on_result(now, call.id, RequestResult::Failed(reason));
+                client.on_result(now, call.id, RequestResult::Failed(RequestError::connection(reason)));
                 return false;
             }
             self.connections += 1;
@@ -437,7 +437,11 @@ impl World {
         let Some(version) = version else {
             client.connections.cancel(route, call.id);
             let now = self.now;
-            client.on_result(now, call.id, RequestResult::Failed(format!("{} is not served", api.name())));
+            client.on_result(
+                now,
+                call.id,
+                RequestResult::Failed(RequestError::connection(format!("{} is not served", api.name()))),
+            );
             return false;
         };
         self.send_request(client, route, call.id, version, call.request);
@@ -486,7 +490,7 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            client.on_result(now, call, RequestResult::Failed(reason.to_owned()));
+            client.on_result(now, call, RequestResult::Failed(RequestError::connection(reason)));
         }
         // The broker notices it after all earlier messages.
         let at = connection.next_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);

@@ -1,6 +1,6 @@
 //! The headline of a healthy cluster: its load, and faults that have no effect.
 
-use crate::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
+use crate::headline::sentence::{Headline, HeadlineLevel, headline, keys, plain, strong};
 use crate::numbers::{format_count, plural};
 use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
 

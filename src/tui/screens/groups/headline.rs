@@ -5,7 +5,7 @@
 //!
 //! Not here: more important headlines (no broker runs, lost records).
 
-use crate::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
+use crate::headline::sentence::{Headline, HeadlineLevel, headline, plain, strong, waiting};
 use crate::numbers::{format_span, plural};
 use kafkarium_observer::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
 

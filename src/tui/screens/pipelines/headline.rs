@@ -2,7 +2,7 @@
 //!
 //! Not here: problems of the cluster, which come first.
 
-use crate::headline::{Headline, HeadlineLevel, headline, plain, strong, waiting};
+use crate::headline::sentence::{Headline, HeadlineLevel, headline, plain, strong, waiting};
 use crate::numbers::{format_count, format_span, plural};
 use kafkarium_observer::view::{Bottleneck, ClusterView, ExplainSubject, Pipelines};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::headline::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
+use crate::headline::sentence::{Headline, HeadlineLevel, bad, headline, plain, strong, waiting};
 use crate::numbers::{format_span, plural};
 use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReach};
 

@@ -5,7 +5,7 @@
 
 use super::state::{QueryField, QueryPrompt, RecordsScreen};
 use super::view::{self, max_scroll, row_at, rows_in_view};
-use crate::headline::HeadlineLevel;
+use crate::headline::sentence::HeadlineLevel;
 use crate::input::{KeyCode, KeyEvent};
 use crate::layout::FrameLayout;
 use crate::list::ListMove;

@@ -3,7 +3,7 @@
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
 use super::view::in_flight;
-use crate::headline::{Headline, HeadlineLevel, headline, keys, plain, strong};
+use crate::headline::sentence::{Headline, HeadlineLevel, headline, keys, plain, strong};
 use crate::numbers::{format_span, plural};
 use kafkarium_observer::view::{ClockMode, ClusterView, WireState, WireView};
 

@@ -12,6 +12,7 @@ pub mod tail;
 #[cfg(test)]
 mod tests;
 
+use kafkarium_client::RequestError;
 pub use query::newest_image;
 use query::{coordinator_of, has_groups};
 
@@ -173,7 +174,12 @@ impl SimTransport<'_> {
     }
 
     /// Sends a request, and waits for the response for at most so many milliseconds.
-    fn send_with_timeout(&mut self, to: RequestTarget, request: Request, timeout_ms: u64) -> Result<Response, String> {
+    fn send_with_timeout(
+        &mut self,
+        to: RequestTarget,
+        request: Request,
+        timeout_ms: u64,
+    ) -> Result<Response, RequestError> {
         let world = self.timeline.world();
         let running: Vec<BrokerId> =
             world.nodes.iter().filter(|(_, node)| node.power == PowerState::On).map(|(id, _)| *id).collect();
@@ -182,9 +188,9 @@ impl SimTransport<'_> {
                 broker
             }
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
-                return Err(format!("there is no broker {broker}"));
+                return Err(RequestError::connection(format!("there is no broker {broker}")));
             }
-            RequestTarget::Any if running.is_empty() => return Err("no broker runs".to_owned()),
+            RequestTarget::Any if running.is_empty() => return Err(RequestError::connection("no broker runs")),
             RequestTarget::Any => running[self.next % running.len()],
         };
         let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
@@ -194,13 +200,13 @@ impl SimTransport<'_> {
                 Some(Some(response)) => return Ok(response),
                 Some(None) => {
                     self.next += 1;
-                    return Err(format!("broker {broker} closed the connection"));
+                    return Err(RequestError::connection(format!("broker {broker} closed the connection")));
                 }
                 None => {}
             }
             if self.timeline.next_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
                 self.next += 1;
-                return Err(format!("broker {broker} does not answer"));
+                return Err(RequestError::connection(format!("broker {broker} does not answer")));
             }
         }
     }
@@ -211,11 +217,11 @@ impl Transport for SimTransport<'_> {
         Some(wall_time(self.timeline.now()).0)
     }
 
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.send_with_timeout(to, request, REQUEST_TIMEOUT_MS)
     }
 
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, String> {
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
     }
 

@@ -1,0 +1,80 @@
+//! The errors of the client state machines. Callers decide by the kind, and show the message.
+
+use kafkarium_protocol::error::ErrorCode;
+use std::fmt::Display;
+
+/// Why a request has no response.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct RequestError {
+    pub kind: RequestErrorKind,
+    pub message: String,
+}
+
+/// The cause of a [`RequestError`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestErrorKind {
+    /// The connection was refused, reset or timed out, or the response was unreadable. A retry may succeed.
+    Connection,
+    /// The broker refused the login.
+    Authentication,
+    /// The broker supports no version of the API that this client supports.
+    UnsupportedApi,
+    /// The newest version that both sides support lacks a field that the request uses.
+    UnsupportedField,
+    /// The request would change a cluster that is configured as read-only.
+    ReadOnly,
+}
+
+impl RequestError {
+    pub fn new(kind: RequestErrorKind, message: impl Into<String>) -> RequestError {
+        RequestError { kind, message: message.into() }
+    }
+
+    /// An error of the kind [`RequestErrorKind::Connection`].
+    pub fn connection(message: impl Into<String>) -> RequestError {
+        RequestError::new(RequestErrorKind::Connection, message)
+    }
+}
+
+/// A permanent error of a consumer or of its group membership.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct ConsumerError {
+    pub kind: ConsumerErrorKind,
+    pub message: String,
+}
+
+/// The cause of a [`ConsumerError`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ConsumerErrorKind {
+    /// A broker returned this error code.
+    Broker(ErrorCode),
+    /// A fetched batch cannot be decoded, so its records are unknown.
+    CorruptBatch,
+    Other,
+}
+
+impl ConsumerError {
+    /// A broker's error code for a topic, partition or group.
+    pub(crate) fn from_code(resource: impl Display, code: ErrorCode) -> ConsumerError {
+        ConsumerError { kind: ConsumerErrorKind::Broker(code), message: format!("{resource}: {code}") }
+    }
+
+    pub(crate) fn corrupt_batch(partition: impl Display, base_offset: i64, cause: impl Display) -> ConsumerError {
+        ConsumerError {
+            kind: ConsumerErrorKind::CorruptBatch,
+            message: format!("{partition} at {base_offset}: {cause}"),
+        }
+    }
+
+    pub(crate) fn other(message: String) -> ConsumerError {
+        ConsumerError { kind: ConsumerErrorKind::Other, message }
+    }
+}
+
+impl From<RequestError> for String {
+    fn from(error: RequestError) -> String {
+        error.message
+    }
+}
