@@ -8,13 +8,13 @@ use crate::access::AccessControl;
 use crate::access::acl::AccessConfig;
 use crate::access::login::ANONYMOUS;
 use crate::active_controller::{ActiveController, ReadyResponse, RequestOrigin};
-use crate::api::RequestContext;
+use crate::api::request_context::RequestContext;
 use crate::config::BrokerConfig;
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::{BrokerRequest, ControllerReply};
 use crate::data_loss::StoreLosses;
-use crate::group::GroupCoordinators;
 use crate::group::snapshot::GroupSnapshot;
+use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::io::{Ctx, Effect, Input, LogRead, ReadError, Wake};
 use crate::lifecycle::BrokerLifecycle;
 use crate::mutant::Mutant;
@@ -40,7 +40,7 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
 use kafkarium_protocol::peer::{
     AllocateProducerIdsRequest, ForwardResponse, PeerBody, PeerMessage, PeerRequest, PeerResponse,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The state machine of one broker. It owns the quorum, the controller, the replicas and the coordinators, and routes
@@ -68,7 +68,7 @@ pub struct Broker {
     /// Requests that wait for a transaction coordinator's verification.
     pub(crate) verifications: PendingVerifications,
     /// Clients' requests for the controller that are in progress, or wait for a controller.
-    pub(crate) forwards: crate::api::forward::ForwardQueue,
+    pub(crate) forwards: crate::api::forward_queue::ForwardQueue,
     /// The logins and rights of clients; `None` while nothing is restricted.
     access: Option<Box<AccessControl>>,
     /// Metrics that clients push.
@@ -116,7 +116,7 @@ impl Broker {
             share_calls: ShareStateClient::default(),
             marker_writes: MarkerWrites::default(),
             verifications: PendingVerifications::default(),
-            forwards: crate::api::forward::ForwardQueue::default(),
+            forwards: crate::api::forward_queue::ForwardQueue::default(),
             access: config.cluster.has_authorizer.then(Box::default),
             telemetry: ClientMetricsManager::default(),
             quotas: None,
@@ -593,6 +593,26 @@ impl Broker {
         self.auto_creating.retain(|name, until| *until > cx.now && !self.image.topic_ids.contains_key(name));
         self.lifecycle.retry_now_if_waiting(cx.now);
         true
+    }
+
+    /// Committed metadata removed topics: removes the offsets that groups had committed for them.
+    fn on_topics_deleted(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
+        let deleted: BTreeSet<String> = delta
+            .removed_topics
+            .values()
+            .map(|topic| topic.name.clone())
+            .filter(|name| name != OFFSETS_TOPIC)
+            .collect();
+        if !deleted.is_empty() {
+            self.with_groups(cx, |groups, cx, context| {
+                groups.for_each_shard(cx, context, |shard, cx, context| {
+                    shard.remove_deleted_topics(cx, context, &deleted)
+                });
+            });
+            self.with_share_states(cx, |states, cx, context| {
+                states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
+            });
+        }
     }
 
     fn update_controller(&mut self, cx: &mut Ctx) {

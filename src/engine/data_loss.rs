@@ -8,15 +8,13 @@
 //! Not here: how a store detects a loss (`storage`), and single batches that turn out to be damaged when they are
 //! read ([`crate::io::ReadError`]).
 
-use crate::io::{Ctx, LogRead, StorageOp};
+use crate::io::{Ctx, LOSS_META_PREFIX, LogRead, StorageOp};
 use crate::observe::EventKind;
 use bytes::Bytes;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The prefix of the keys of all loss markers.
-pub const PREFIX: &str = "lost/";
 const VALUES_KEY: &str = "lost/values";
 const STORE_KEY: &str = "lost/everything";
 
@@ -49,7 +47,7 @@ impl StoreLosses {
     /// Reads the loss markers of a store. An unreadable marker counts as a loss of unknown extent.
     pub fn read(read: &dyn LogRead) -> StoreLosses {
         let mut losses = StoreLosses::default();
-        for key in read.meta_keys(PREFIX) {
+        for key in read.meta_keys(LOSS_META_PREFIX) {
             let value = read.meta(&key).unwrap_or_default();
             let text = || String::from_utf8_lossy(&value).into_owned();
             match (key.as_str(), parse_loss_key(&key)) {
@@ -114,11 +112,11 @@ pub fn clear_store_loss() -> StorageOp {
 
 /// The key of a partition's loss marker.
 pub fn loss_key(partition: PartitionId) -> String {
-    format!("{PREFIX}{}/{}", partition.topic, partition.partition)
+    format!("{LOSS_META_PREFIX}{}/{}", partition.topic, partition.partition)
 }
 
 fn parse_loss_key(key: &str) -> Option<PartitionId> {
-    let (topic, partition) = key.strip_prefix(PREFIX)?.split_once('/')?;
+    let (topic, partition) = key.strip_prefix(LOSS_META_PREFIX)?.split_once('/')?;
     Some(PartitionId::new(TopicId(uuid::Uuid::parse_str(topic).ok()?), partition.parse().ok()?))
 }
 

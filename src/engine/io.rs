@@ -14,19 +14,19 @@
 //!    writes, and another one none: only writes in the same directory are in order. A synced step is synced in every
 //!    directory that it wrote to.
 
-use crate::access::ConnectionInfo;
 use crate::access::jwt::JwtValidator;
-use crate::data_loss;
 use crate::mutant::Mutant;
 use crate::observe::{Event, EventId, EventKind};
 use crate::prng::Prng;
 use crate::time::{Instant, WallTime};
+pub use crate::time::{StaticStr, Wake, deserialize_static_str};
 use bytes::Bytes;
+use core::net::IpAddr;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, LogDir, LogId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
-use serde::{Deserialize, Deserializer, Serialize};
+use kafkarium_protocol::sasl::SaslMechanism;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
@@ -184,6 +184,8 @@ impl StorageOp {
 
 /// The prefix of the named values of a log directory; its number follows.
 pub const DIR_META_PREFIX: &str = "log-dir/";
+/// The prefix of the keys of all loss markers.
+pub const LOSS_META_PREFIX: &str = "lost/";
 
 /// The full name of a directory's own value. The first directory has the name alone.
 pub fn dir_meta_key(dir: LogDir, name: &str) -> String {
@@ -193,7 +195,7 @@ pub fn dir_meta_key(dir: LogDir, name: &str) -> String {
 /// The log directory that has a named value; `None` for loss markers: each is written before its log changes,
 /// wherever that is.
 pub fn dir_of_meta_key(key: &str) -> Option<LogDir> {
-    if key.starts_with(data_loss::PREFIX) {
+    if key.starts_with(LOSS_META_PREFIX) {
         return None;
     }
     let numbered = |prefix| key.strip_prefix(prefix).and_then(|rest: &str| rest.split_once('/')?.0.parse().ok());
@@ -270,37 +272,6 @@ pub trait LogRead {
 pub trait LogStore: LogRead {
     /// Applies a change to the tail, where it can be read at once. The next [`Effect::Persist`] persists it.
     fn write(&mut self, op: StorageOp);
-}
-
-/// A static text. (An alias, because serde treats a `&str` as borrowed from its input.)
-pub type StaticStr = &'static str;
-
-/// Reads such a text from a file. It stays allocated until the program ends: only for bounded files that are read once.
-///
-/// # Errors
-/// If the text cannot be read.
-pub fn deserialize_static_str<'de, D: Deserializer<'de>>(from: D) -> Result<StaticStr, D::Error> {
-    String::deserialize(from).map(|text| &*text.leak())
-}
-
-/// A broker's next timer, with a reason for people.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Wake {
-    pub at: Instant,
-    /// The reason, such as "election timeout".
-    #[serde(deserialize_with = "deserialize_static_str")]
-    #[serde(rename = "why")]
-    pub reason: StaticStr,
-}
-
-impl Wake {
-    /// The earlier of two timers.
-    pub fn earlier(a: Option<Wake>, b: Option<Wake>) -> Option<Wake> {
-        match (a, b) {
-            (Some(a), Some(b)) => Some(a.min(b)),
-            (a, b) => a.or(b),
-        }
-    }
 }
 
 /// The context of a step: what it can read, and its effects. The host creates it for each step.
@@ -438,4 +409,29 @@ impl<'a> Ctx<'a> {
             self.out.insert(0, Effect::Persist { seq: self.seqs.persist, sync: self.sync });
         }
     }
+}
+
+/// The listener, address and certificate of a new connection.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ConnectionInfo {
+    /// The name of the listener in `listeners`, such as `EXTERNAL`.
+    pub listener: String,
+    /// The client's address.
+    pub host: IpAddr,
+    /// The login that the listener requires.
+    pub auth: ListenerAuth,
+    /// The distinguished name of the client's certificate, if TLS has verified one.
+    pub certificate: Option<String>,
+}
+
+/// The login of a listener's clients.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ListenerAuth {
+    /// None: a client is its certificate's subject, or `User:ANONYMOUS`.
+    None,
+    /// With SASL (`SASL_PLAINTEXT`, `SASL_SSL`).
+    Sasl {
+        /// The mechanisms that the listener allows (`sasl.enabled.mechanisms`).
+        mechanisms: Vec<SaslMechanism>,
+    },
 }

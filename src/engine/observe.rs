@@ -4,13 +4,12 @@
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::failure::LoginError;
 use crate::controller::image::MetadataImage;
+use crate::controller::record::MetadataRecord;
 use crate::group::snapshot::GroupSnapshot;
-use crate::io::Wake;
 use crate::log::{CleanerStats, ProducerSummary};
-use crate::quorum::{PendingQuorumRequest, RecentRecord, VoteDecision};
-use crate::quota::image::{QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaKey, QuotaLimit};
 use crate::share::snapshot::SharePartitionSnapshot;
-use crate::time::Instant;
+use crate::time::{Instant, Wake};
 use crate::txn::snapshot::TransactionSnapshot;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
@@ -432,4 +431,75 @@ pub struct ProducerDetail {
     pub summary: ProducerSummary,
     /// The offset of its last record.
     pub last_offset: Option<i64>,
+}
+
+/// Why a vote is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum VoteRejection {
+    /// The request is for a voter with another log directory (KIP-853).
+    OtherDirectory,
+    /// The candidate is not a voter.
+    NotAVoter,
+    /// The voter has lost data, and does not vote until it has caught up.
+    #[serde(rename = "InDoubt")]
+    Recovering,
+    /// The voter is in a later epoch.
+    StaleEpoch { epoch: i32 },
+    /// The candidate's log is behind the voter's (Raft §5.4.1): epoch of the last record and log end of each.
+    LogBehind {
+        /// The candidate's.
+        theirs: (i32, i64),
+        /// The voter's.
+        ours: (i32, i64),
+    },
+    /// The voter has voted for this broker.
+    VotedFor(BrokerId),
+    /// The epoch has a leader, or the voter can reach the one it follows (KIP-996).
+    HasLeader(BrokerId),
+}
+
+/// A vote request, and the voter's decision.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VoteDecision {
+    /// When, by the voter's clock.
+    pub at: Instant,
+    pub epoch: i32,
+    pub candidate: BrokerId,
+    /// It was a pre-vote (KIP-996).
+    pub is_pre_vote: bool,
+    /// The reason for a refusal; `None` if the vote was granted.
+    #[serde(rename = "refusal")]
+    pub rejection: Option<VoteRejection>,
+}
+
+/// A pending request to another broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum PendingQuorumRequest {
+    /// Requests a vote.
+    Vote {
+        /// The candidate's epoch.
+        epoch: i32,
+        /// It is a pre-vote.
+        is_pre_vote: bool,
+    },
+    /// Announces its epoch (BeginQuorumEpoch).
+    Begin,
+    /// Announces the end of its epoch (EndQuorumEpoch).
+    End,
+    /// Fetches records.
+    Fetch {
+        /// From this offset on.
+        offset: i64,
+    },
+    /// Fetches a snapshot.
+    Snapshot,
+}
+
+/// A record of the metadata log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecentRecord {
+    pub offset: i64,
+    /// The epoch of the leader that wrote it.
+    pub epoch: i32,
+    pub record: Arc<MetadataRecord>,
 }

@@ -1,6 +1,6 @@
 //! Times in the engine: values that the host passes in, printable and serialisable. No clock is read here.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use std::fmt;
 use std::ops::{Add, Sub};
 use std::time::Duration;
@@ -92,6 +92,37 @@ pub fn format_signed_duration(milliseconds: i64) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct WallTime(pub i64);
+
+/// A static text. (An alias, because serde treats a `&str` as borrowed from its input.)
+pub type StaticStr = &'static str;
+
+/// Reads such a text from a file. It stays allocated until the program ends: only for bounded files that are read once.
+///
+/// # Errors
+/// If the text cannot be read.
+pub fn deserialize_static_str<'de, D: Deserializer<'de>>(from: D) -> Result<StaticStr, D::Error> {
+    String::deserialize(from).map(|text| &*text.leak())
+}
+
+/// A broker's next timer, with a reason for people.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Wake {
+    pub at: Instant,
+    /// The reason, such as "election timeout".
+    #[serde(deserialize_with = "deserialize_static_str")]
+    #[serde(rename = "why")]
+    pub reason: StaticStr,
+}
+
+impl Wake {
+    /// The earlier of two timers.
+    pub fn earlier(a: Option<Wake>, b: Option<Wake>) -> Option<Wake> {
+        match (a, b) {
+            (Some(a), Some(b)) => Some(a.min(b)),
+            (a, b) => a.or(b),
+        }
+    }
+}
 
 #[cfg(test)]
 mod tests {

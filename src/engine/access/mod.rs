@@ -42,8 +42,8 @@ use crate::access::sasl_exchange::CredentialStore;
 use crate::api::RequestContext;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
+pub use crate::io::{ConnectionInfo, ListenerAuth};
 use crate::io::{Ctx, Effect, RequestToken};
-use core::net::IpAddr;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
@@ -61,31 +61,6 @@ pub enum CredentialKind {
     Own,
     /// A delegation token of the user (KIP-48).
     Delegated,
-}
-
-/// The listener, address and certificate of a new connection.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ConnectionInfo {
-    /// The name of the listener in `listeners`, such as `EXTERNAL`.
-    pub listener: String,
-    /// The client's address.
-    pub host: IpAddr,
-    /// The login that the listener requires.
-    pub auth: ListenerAuth,
-    /// The distinguished name of the client's certificate, if TLS has verified one.
-    pub certificate: Option<String>,
-}
-
-/// The login of a listener's clients.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ListenerAuth {
-    /// None: a client is its certificate's subject, or `User:ANONYMOUS`.
-    None,
-    /// With SASL (`SASL_PLAINTEXT`, `SASL_SSL`).
-    Sasl {
-        /// The mechanisms that the listener allows (`sasl.enabled.mechanisms`).
-        mechanisms: Vec<SaslMechanism>,
-    },
 }
 
 /// The authentication and authorization state of a broker: the sessions of its connections, and the requests whose

@@ -10,22 +10,18 @@
 
 use crate::access::CredentialKind;
 use crate::access::acl::{Operation, ResourceType};
-use crate::access::delegation::{DelegationToken, TokenSecretKey, USER_TYPE, split_principal};
-use crate::access::login::{ANONYMOUS, ClientIdentity};
+use crate::access::delegation::{DelegationToken, TokenSecretKey, split_principal};
+use crate::access::login::ClientIdentity;
 use crate::access::rules::Authorizer;
 use crate::api::{BrokerApi, MetadataView, RequestContext};
 use crate::broker::Broker;
-use crate::controller::access::tokens::{create_token_response, token_owner};
 use crate::io::Ctx;
 use bytes::Bytes;
 use kafka_protocol::messages::describe_delegation_token_response::{
     DescribedDelegationToken, DescribedDelegationTokenRenewer,
 };
-use kafka_protocol::messages::{
-    CreateDelegationTokenRequest, DescribeDelegationTokenRequest, DescribeDelegationTokenResponse,
-};
+use kafka_protocol::messages::{DescribeDelegationTokenRequest, DescribeDelegationTokenResponse};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 
 /// The first version whose response has a token's requester.
@@ -44,35 +40,8 @@ pub(crate) fn token_requester<'a>(
     Ok((key, client.ok_or(ErrorCode::DelegationTokenRequestNotAllowed)?))
 }
 
-/// Checks a request for a new token on the broker.
-pub(crate) fn validate_create_token(
-    view: &MetadataView,
-    caller: &RequestContext,
-    request: &CreateDelegationTokenRequest,
-) -> Option<Response> {
-    let version = caller.header.version;
-    let client = match token_requester(view, caller) {
-        Ok((_, client)) => client,
-        Err(error) => {
-            let requester = caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());
-            return Some(create_token_response(version, error, &token_owner(request, requester), requester).into());
-        }
-    };
-    let owner = token_owner(request, &client.principal);
-    let is_for_another = owner != client.principal;
-    let may = |authorizer: Authorizer| authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner);
-    let refused = if is_for_another && !authorizer_for(view, caller).is_none_or(may) {
-        ErrorCode::DelegationTokenAuthorizationFailed
-    } else if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER_TYPE) {
-        ErrorCode::InvalidPrincipalType
-    } else {
-        return None;
-    };
-    Some(create_token_response(version, refused, &owner, &client.principal).into())
-}
-
 /// The rights of a client, if they are limited.
-fn authorizer_for<'a>(view: &MetadataView<'a>, caller: &'a RequestContext) -> Option<Authorizer<'a>> {
+pub(crate) fn authorizer_for<'a>(view: &MetadataView<'a>, caller: &'a RequestContext) -> Option<Authorizer<'a>> {
     Authorizer::for_client(view.image, view.config, caller.client.as_deref())
 }
 

@@ -1,7 +1,7 @@
 //! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a filter matches (`ClientQuotasImage.describe`).
 
 use crate::api::{ImageApi, MetadataView};
-use crate::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
 use kafka_protocol::messages::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};

@@ -3,104 +3,19 @@
 //! clients retry.
 
 use crate::active_controller::RequestOrigin;
+use crate::api::forward_queue::PendingForward;
 use crate::api::{AdminApi, RequestContext};
 use crate::broker::Broker;
 use crate::controller::admin::Requester;
-use crate::io::{Ctx, RequestToken, Wake};
+use crate::io::{Ctx, RequestToken};
 use crate::rpc::{Rpc, RpcFailure, RpcPurpose};
-use crate::time::Instant;
 use kafkarium_protocol::api::for_each_admin_api;
 use kafkarium_protocol::codec::{AdminRequest, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{ForwardRequest, ForwardResponse, PeerRequest, PeerResponse};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// How long an admin request may wait for a controller, in milliseconds (`request.timeout.ms` of Kafka's brokers).
 const FORWARD_TIMEOUT_MS: u64 = 30_000;
-
-/// The pause after a failed attempt, in milliseconds: a former controller refuses at once, and would otherwise get the
-/// request again immediately.
-const RETRY_BACKOFF_MS: u64 = 20;
-
-/// A request in progress.
-#[derive(Debug, Clone)]
-struct PendingForward {
-    request: ForwardRequest,
-    deadline: Instant,
-}
-
-/// The requests in progress, including those that wait for a controller.
-#[derive(Debug, Clone, Default)]
-pub struct ForwardQueue {
-    pending: BTreeMap<RequestToken, PendingForward>,
-    unsent: BTreeSet<RequestToken>,
-    /// Requests that wait before a retry, by the time of the retry.
-    backing_off: BTreeSet<(Instant, RequestToken)>,
-    deadlines: BTreeSet<(Instant, RequestToken)>,
-}
-
-impl ForwardQueue {
-    pub fn len(&self) -> usize {
-        self.pending.len()
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.pending.is_empty()
-    }
-
-    /// Removes an answered request.
-    pub fn complete(&mut self, token: RequestToken) {
-        if let Some(forward) = self.pending.remove(&token) {
-            self.unsent.remove(&token);
-            self.backing_off.retain(|(_, backing_off)| *backing_off != token);
-            self.deadlines.remove(&(forward.deadline, token));
-        }
-    }
-
-    /// Retries a request after a pause, with the controller of that time.
-    pub fn retry(&mut self, now: Instant, token: RequestToken) {
-        if self.pending.contains_key(&token) {
-            self.backing_off.insert((now.plus_millis(RETRY_BACKOFF_MS), token));
-        }
-    }
-
-    /// Ends the pause of requests that are due for a retry.
-    fn end_backoffs(&mut self, now: Instant) {
-        while let Some(&(at, token)) = self.backing_off.first()
-            && at <= now
-        {
-            self.backing_off.pop_first();
-            self.unsent.insert(token);
-        }
-    }
-
-    /// When the first pause or timeout ends.
-    pub fn next_wake(&self) -> Option<Wake> {
-        let over = self.deadlines.first().map(|&(at, _)| Wake { at, reason: "admin request times out" });
-        let backoff = self.backing_off.first().map(|&(at, _)| Wake { at, reason: "passes an admin request on again" });
-        Wake::earlier(over, backoff)
-    }
-
-    fn add(&mut self, token: RequestToken, forward: PendingForward) {
-        self.deadlines.insert((forward.deadline, token));
-        self.unsent.insert(token);
-        self.pending.insert(token, forward);
-    }
-
-    fn take_expired(&mut self, now: Instant) -> Vec<(RequestToken, PendingForward)> {
-        let mut expired = Vec::new();
-        while let Some(&(deadline, token)) = self.deadlines.first() {
-            if deadline > now {
-                break;
-            }
-            self.deadlines.pop_first();
-            self.unsent.remove(&token);
-            self.backing_off.retain(|(_, backing_off)| *backing_off != token);
-            expired.extend(self.pending.remove(&token).map(|forward| (token, forward)));
-        }
-        expired
-    }
-}
 
 impl Broker {
     /// Accepts a client's request for the controller.
@@ -245,37 +160,3 @@ macro_rules! define_admin_routes {
     };
 }
 for_each_admin_api!(define_admin_routes);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use kafka_protocol::messages::UpdateFeaturesRequest;
-    use kafkarium_protocol::api::ApiKey;
-    use kafkarium_protocol::codec::RequestHeader;
-
-    #[test]
-    fn a_rejected_request_is_retried_after_a_backoff() {
-        let (token, at) = (RequestToken(7), Instant::from_millis);
-        let header = RequestHeader {
-            api: ApiKey::UpdateFeatures,
-            version: 2,
-            correlation_id: 1,
-            client_id: None,
-            client_host: None,
-        };
-        let request = AdminRequest::UpdateFeatures(UpdateFeaturesRequest::default());
-        let mut forwards = ForwardQueue::default();
-        let forward = ForwardRequest { header, request, principal: None };
-        forwards.add(token, PendingForward { request: forward, deadline: at(30_000) });
-        forwards.unsent.clear();
-        forwards.retry(at(100), token);
-        forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS - 1));
-        assert!(forwards.unsent.is_empty());
-        assert_eq!(forwards.next_wake().map(|wake| wake.at), Some(at(100 + RETRY_BACKOFF_MS)));
-        forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS));
-        assert!(forwards.unsent.contains(&token));
-        forwards.retry(at(200), token);
-        forwards.complete(token);
-        assert_eq!(forwards.next_wake(), None);
-    }
-}

@@ -29,6 +29,7 @@ pub mod end_txn;
 pub mod fetch;
 pub mod find_coordinator;
 pub mod forward;
+pub mod forward_queue;
 pub mod heartbeat;
 pub mod init_producer_id;
 pub mod join_group;
@@ -44,6 +45,7 @@ pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod raft_voters;
+pub(crate) mod request_context;
 pub mod sasl;
 pub mod share_acknowledge;
 pub mod share_fetch;
@@ -54,40 +56,30 @@ pub mod share_group_state;
 pub mod streams_group_describe;
 pub mod streams_group_heartbeat;
 pub mod sync_group;
+mod telemetry;
 pub mod txn_offset_commit;
+mod verification;
 pub mod visible;
 pub mod write_txn_markers;
 
-use crate::access::login::ClientIdentity;
 use crate::broker::Broker;
 use crate::config::ClusterConfig;
+use crate::controller::admin_context::AdminContext;
 use crate::controller::image::MetadataImage;
-use crate::controller::{AdminContext, secrets};
+use crate::controller::secrets;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::io::{Ctx, RequestToken};
+use crate::io::Ctx;
 use crate::quorum::Quorum;
 use crate::replica::{ReplicaEnv, ReplicaManager};
+use crate::rpc::Rpc;
 use crate::share::leader::SharePartitionManager;
 use crate::txn::TransactionCoordinators;
 use kafkarium_protocol::api::for_each_api;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use std::sync::Arc;
-
-/// The origin and the version of a request.
-#[derive(Debug, Clone)]
-pub(crate) struct RequestContext {
-    /// Identifies the request.
-    pub token: RequestToken,
-    pub connection: ConnectionId,
-    pub header: RequestHeader,
-    /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
-    /// The client, if it uses a secured listener, whatever its rights are.
-    pub login: Option<Arc<ClientIdentity>>,
-}
+use kafkarium_protocol::ids::BrokerId;
+pub(crate) use request_context::RequestContext;
 
 /// What every broker knows about the cluster.
 #[derive(Debug, Clone, Copy)]
@@ -110,6 +102,20 @@ pub(crate) trait ImageApi {
 /// A request that the replicas on a broker answer, at once or later.
 pub(crate) trait ReplicaApi {
     fn handle(replicas: &mut ReplicaManager, cx: &mut Ctx, env: &ReplicaEnv, caller: &RequestContext, request: &Self);
+}
+
+impl ReplicaManager {
+    /// Handles a client's request about replicas.
+    pub(crate) fn handle_request<R: ReplicaApi>(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut Rpc,
+        env: &ReplicaEnv,
+        caller: &RequestContext,
+        request: &R,
+    ) {
+        self.run_step(cx, rpc, env, |replicas, cx| R::handle(replicas, cx, env, caller, request));
+    }
 }
 
 /// A request that group coordinators answer, at once or later.

@@ -10,7 +10,7 @@ use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
-use crate::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
+use crate::share::state_client::{GroupToDescribe, RequestAndResponse, ShareOperation, ShareOperationKind};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_share_group_offsets_response as altered;
 use kafka_protocol::messages::delete_share_group_offsets_response as deleted;
@@ -26,15 +26,6 @@ use std::sync::Arc;
 
 /// The first version with the lag.
 const LAG_FROM: i16 = 1;
-
-/// A group in a DescribeShareGroupOffsets request.
-#[derive(Debug, Clone, PartialEq)]
-pub struct GroupToDescribe {
-    id: m::GroupId,
-    error: ErrorCode,
-    /// Its partitions, by the names of their topics.
-    partitions: Vec<(Arc<str>, i32, Result<PartitionId, ErrorCode>)>,
-}
 
 fn error_message(error: ErrorCode) -> Option<StrBytes> {
     (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))

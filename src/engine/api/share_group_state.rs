@@ -5,7 +5,7 @@
 use crate::api::{BrokerApi, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::share::state_operations::{RequestAndResponse, ShareOperation, ShareOperationKind};
+use crate::share::state_client::{RequestAndResponse, ShareOperation, ShareOperationKind};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;

@@ -10,8 +10,8 @@ use crate::group::shard::{GroupShard, validate_commit};
 use crate::group::{self, GroupFollowUp, GroupOutcome};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
-use crate::replica::verification::{VerificationGuard, VerificationResults, is_enabled};
-use crate::txn::verification::{DeferredRequest, TransactionalRequest, VerificationRequest};
+use crate::replica::verification::{VerificationGuard, VerificationRequest, VerificationResults, is_enabled};
+use crate::txn::verification::{DeferredRequest, TransactionalRequest};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,

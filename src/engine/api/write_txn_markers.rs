@@ -1,14 +1,26 @@
 //! WriteTxnMarkers (key 27, versions 1 and 2): the brokers of this program use a message of their own; this API is for
-//! administrators who end a hanging transaction that no coordinator knows (KIP-664).
+//! administrators who end a hanging transaction that no coordinator knows (KIP-664). The markers of both
+//! are written here; `txn/markers.rs` has the requests in progress and the invariant.
 
 use crate::api::{BrokerApi, RequestContext};
 use crate::broker::Broker;
+use crate::group::OFFSETS_TOPIC;
 use crate::io::Ctx;
-use crate::txn::markers::MarkerRequester;
-use kafka_protocol::messages::WriteTxnMarkersRequest;
+use crate::replica::resolve_topic;
+use crate::rpc::Rpc;
+use crate::txn::markers::{MarkerId, MarkerRequester, MarkerWrite};
+use indexmap::IndexMap;
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
+use kafka_protocol::messages::{
+    ProducerId, TopicName, WriteTxnMarkersRequest, WriteTxnMarkersResponse as WireResponse,
+    write_txn_markers_response as wire,
+};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::codec::Response;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::newer_versions::MARKER_VERSION;
-use kafkarium_protocol::peer::TxnMarker;
+use kafkarium_protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
 use std::sync::Arc;
 
 impl BrokerApi for WriteTxnMarkersRequest {
@@ -29,4 +41,92 @@ impl BrokerApi for WriteTxnMarkersRequest {
         let markers = request.markers.iter().map(marker).collect();
         broker.write_markers(cx, MarkerRequester::Client(token), markers);
     }
+}
+
+impl Broker {
+    /// Writes markers. The request is answered when each has its result.
+    pub(crate) fn write_markers(&mut self, cx: &mut Ctx, requester: MarkerRequester, markers: Vec<TxnMarker>) {
+        self.marker_writes.last += 1;
+        let write = self.marker_writes.last;
+        let results: Vec<Vec<ErrorCode>> =
+            markers.iter().map(|marker| vec![ErrorCode::None; marker.partitions.len()]).collect();
+        let left = results.iter().map(Vec::len).sum();
+        self.marker_writes.writes.insert(write, MarkerWrite { requester, markers: markers.clone(), results, left });
+        for (at, marker) in markers.iter().enumerate() {
+            for (index, (topic, number)) in marker.partitions.iter().enumerate() {
+                let marker_id = MarkerId { write, marker: at, partition: index };
+                if let Err(error) = self.write_marker(cx, topic, *number, marker, marker_id) {
+                    self.on_marker_result(cx, marker_id, error);
+                }
+            }
+        }
+        if left == 0 {
+            self.finish_marker_write(cx, write);
+        }
+    }
+
+    fn write_marker(
+        &mut self,
+        cx: &mut Ctx,
+        topic: &str,
+        number: i32,
+        marker: &TxnMarker,
+        marker_id: MarkerId,
+    ) -> Result<(), ErrorCode> {
+        let name = TopicName(StrBytes::from_string(topic.to_owned()));
+        let id = PartitionId::new(resolve_topic(&self.image, &name, uuid::Uuid::nil())?, number);
+        if topic == OFFSETS_TOPIC {
+            return self.with_groups(cx, |groups, cx, context| groups.write_marker(cx, context, id, marker, marker_id));
+        }
+        self.with_replicas(cx, |replicas, cx, rpc, env| replicas.write_marker(cx, rpc, env, id, marker, marker_id))
+    }
+
+    /// Stores the result of a marker.
+    pub(crate) fn on_marker_result(&mut self, cx: &mut Ctx, marker_id: MarkerId, error: ErrorCode) {
+        let Some(write) = self.marker_writes.writes.get_mut(&marker_id.write) else { return };
+        write.results[marker_id.marker][marker_id.partition] = error;
+        write.left -= 1;
+        if write.left == 0 {
+            self.finish_marker_write(cx, marker_id.write);
+        }
+    }
+
+    fn finish_marker_write(&mut self, cx: &mut Ctx, write: u64) {
+        let Some(done) = self.marker_writes.writes.remove(&write) else { return };
+        match done.requester {
+            MarkerRequester::Client(token) => {
+                let response = to_wire_response(&done.markers, &done.results);
+                cx.respond(token, Response::WriteTxnMarkers(response));
+            }
+            MarkerRequester::Peer(broker, correlation_id) => {
+                let response = PeerResponse::WriteTxnMarkers(WriteTxnMarkersResponse { results: done.results });
+                Rpc::respond(cx, broker, correlation_id, response);
+            }
+            MarkerRequester::Local(number) => {
+                self.with_txns(cx, |txns, cx, context| {
+                    txns.on_marker_results(cx, context, number, Some(&done.results))
+                });
+            }
+        }
+    }
+}
+
+fn to_wire_response(markers: &[TxnMarker], results: &[Vec<ErrorCode>]) -> WireResponse {
+    let one = |(marker, results): (&TxnMarker, &Vec<ErrorCode>)| {
+        let mut topics: IndexMap<&str, Vec<wire::WritableTxnMarkerPartitionResult>> = IndexMap::new();
+        for ((topic, number), error) in marker.partitions.iter().zip(results) {
+            let result = wire::WritableTxnMarkerPartitionResult::default()
+                .with_partition_index(*number)
+                .with_error_code(error.code());
+            topics.entry(topic).or_default().push(result);
+        }
+        let of_topic = |(topic, partitions): (&str, Vec<_>)| {
+            wire::WritableTxnMarkerTopicResult::default()
+                .with_name(TopicName(StrBytes::from_string(topic.to_owned())))
+                .with_partitions(partitions)
+        };
+        let topics = topics.into_iter().map(of_topic).collect();
+        wire::WritableTxnMarkerResult::default().with_producer_id(ProducerId(marker.producer_id)).with_topics(topics)
+    };
+    WireResponse::default().with_markers(markers.iter().zip(results).map(one).collect())
 }

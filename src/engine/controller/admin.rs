@@ -3,7 +3,8 @@
 
 use crate::access::login::ANONYMOUS;
 use crate::api::{AdminApi, ControllerApi};
-use crate::controller::{AdminContext, alter_configs, brokers, elections, features, reassign, topics};
+use crate::controller::admin_context::AdminContext;
+use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;

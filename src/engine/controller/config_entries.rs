@@ -5,11 +5,9 @@
 
 use crate::api::describe_log_dirs::log_dir_path;
 use crate::config::ClusterConfig;
+use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, UpdateMode};
 use crate::controller::config_ignored::IGNORED_CONFIGS;
-use crate::controller::config_table::{
-    self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, ConfigDef, ConfigScope, ConfigType, GROUP_CONFIGS, TOPIC_CONFIGS,
-    UpdateMode,
-};
+use crate::controller::config_table::{self, BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS};
 use crate::controller::configs::{ConfigSource, ConfigValue, resolve_layers};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;

@@ -4,7 +4,7 @@
 //! Invariants: sorted by name, none of them in [`super::config_table::BROKER_CONFIGS`]. They cannot be set at a broker's start
 //! ([`super::statics::StaticConfigError::NoEffect`]). As in Kafka, those that can change while brokers run are kept and returned.
 
-use super::config_table::{ConfigDef, ConfigScope, ConfigType, ConfigValidator, UpdateMode};
+use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigValidator, UpdateMode};
 use ConfigType::{Boolean, Class, Double, Int, List, Long, Password, Short, String as Text};
 use UpdateMode::{ClusterWide, PerBroker, ReadOnly};
 

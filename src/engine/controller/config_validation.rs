@@ -3,10 +3,11 @@
 
 use crate::access::acl::AccessConfig;
 use crate::access::principal_mapping;
-use crate::controller::config_table::ConfigValidator::{
+use crate::controller::config_def::ConfigValidator::{
     self, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas,
 };
-use crate::controller::config_table::{ConfigDef, ConfigType, split_list};
+use crate::controller::config_def::{ConfigDef, ConfigType};
+use crate::controller::config_table::split_list;
 use crate::share::settings::ShareOffsetReset;
 
 /// Longer values cannot be encoded (`ConfigurationControlManager`: `Short.MAX_VALUE`).
@@ -110,7 +111,8 @@ fn is_replica_list(value: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::controller::config_table::{ConfigScope, find};
+    use crate::controller::config_def::ConfigScope;
+    use crate::controller::config_table::find;
 
     #[test]
     fn values_are_checked_by_type_and_range() {

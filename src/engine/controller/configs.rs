@@ -7,7 +7,8 @@
 //! Not here: which changes are allowed ([`super::alter_configs`]), and responses ([`super::describe`]).
 
 use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
-use crate::controller::config_table::{self, ConfigDef, ConfigScope, ConfigSynonym};
+use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigSynonym};
+use crate::controller::config_table;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::controller::static_config;

@@ -9,8 +9,10 @@
 
 pub(crate) mod access;
 pub(crate) mod admin;
+pub(crate) mod admin_context;
 pub(crate) mod broker_request;
 pub mod brokers;
+pub mod config_def;
 pub mod config_entries;
 pub mod config_ignored;
 pub mod config_table;
@@ -44,6 +46,7 @@ mod model_tests;
 use crate::api::ControllerApi;
 use crate::config::ClusterConfig;
 use crate::controller::admin::Requester;
+use crate::controller::admin_context::AdminContext;
 pub(crate) use crate::controller::broker_request::BrokerRequest;
 use crate::controller::brokers::BrokerSessions;
 use crate::controller::decision_builder::{DecisionBuilder, PartitionSweep, SweepCause};
@@ -52,29 +55,12 @@ use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::io::Wake;
 use crate::observe::EventKind;
 use crate::prng::Prng;
-use crate::quota::mutations::{MutationPermits, MutationQuotas};
+use crate::quota::mutations::MutationQuotas;
 use crate::time::Instant;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::PeerResponse;
 use std::collections::VecDeque;
-
-/// What the controller uses to decide a client's request.
-pub(crate) struct AdminContext<'a, 'i> {
-    /// The decision in progress.
-    draft: &'a mut DecisionBuilder<'i>,
-    /// Which brokers are alive.
-    sessions: &'a mut BrokerSessions,
-    /// Randomness: topic ids, placement.
-    rng: &'a mut Prng,
-    /// How many partitions may be created and deleted for the client.
-    permits: MutationPermits<'a>,
-    /// The version of request and response.
-    version: i16,
-    principal: &'a str,
-    /// Wall time, in milliseconds.
-    wall_ms: i64,
-}
 
 /// What the controller can use when it decides.
 pub struct ControllerEnv<'a> {

@@ -5,10 +5,11 @@
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
 use crate::api::{AdminApi, ControllerApi};
-use crate::controller::AdminContext;
+use crate::controller::admin_context::AdminContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
-use crate::quota::image::{QuotaEntity, QuotaImage, QuotaKey, QuotaLimit};
+use crate::quota::image::QuotaImage;
+use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
 use core::net::IpAddr;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData as AskedPart, EntryData as Asked, OpData};
 use kafka_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};

@@ -5,7 +5,7 @@
 use crate::access::acl::Acl;
 use crate::access::delegation::DelegationToken;
 use crate::access::scram::ScramCredential;
-use crate::quota::image::{QuotaEntity, QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
 use bytes::Bytes;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, TopicId};
 use kafkarium_protocol::sasl::SaslMechanism;

@@ -6,7 +6,8 @@
 //! Invariant: only the broker that received a secret from a client has it. Brokers do not need these values, so they
 //! forward, store and report only that there is one. Passwords of users are no configurations (`access/scram.rs`).
 
-use crate::controller::config_table::{self, ConfigScope, ConfigType};
+use crate::controller::config_def::{ConfigScope, ConfigType};
+use crate::controller::config_table;
 use bytes::Bytes;
 use kafka_protocol::messages::AlterUserScramCredentialsRequest;
 use kafka_protocol::protocol::StrBytes;

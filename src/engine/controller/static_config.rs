@@ -8,10 +8,9 @@
 use crate::access::acl::AccessConfig;
 use crate::access::delegation::TokenSecretKey;
 use crate::config::{ClusterConfig, MigrationPolicy};
+use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType};
 use crate::controller::config_ignored::IGNORED_CONFIGS;
-use crate::controller::config_table::{
-    self, AUTHORIZER, BROKER_CONFIGS, ConfigDef, ConfigScope, ConfigType, RACK_SELECTOR,
-};
+use crate::controller::config_table::{self, AUTHORIZER, BROKER_CONFIGS, RACK_SELECTOR};
 use crate::controller::secrets::HIDDEN;
 use crate::group::consumer::assignor::Assignor;
 

@@ -139,3 +139,20 @@ impl<'a> FieldReader<'a> {
         Ok(fields)
     }
 }
+
+/// A text with a length of two bytes, as in keys and in versions that are not flexible.
+pub(crate) fn put_legacy_string(to: &mut BytesMut, text: &str) {
+    to.put_i16(i16::try_from(text.len()).expect("names come from the wire, where they are as short"));
+    to.put_slice(text.as_bytes());
+}
+
+/// The key of a record about a group, or about one part of it: a member, or a regular expression of its subscription.
+pub(crate) fn encode_key(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
+    let mut to = BytesMut::with_capacity(64);
+    to.put_i16(kind);
+    put_legacy_string(&mut to, group);
+    if let Some(name) = name {
+        put_legacy_string(&mut to, name);
+    }
+    to.freeze()
+}

@@ -14,14 +14,6 @@ use std::sync::Arc;
 /// Offsets by topic and partition.
 pub type Offsets = BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>;
 
-/// Applies what a record contains for a member; `None` is a tombstone.
-pub(super) fn apply_entry<V: Clone>(to: &mut BTreeMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
-    match value {
-        Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
-        None => to.remove(key),
-    };
-}
-
 /// The hash of an assignment's inputs, as stored with a group's epoch. It is never 0, because 0 means none.
 pub(super) fn metadata_hash(bytes: impl IntoIterator<Item = u8>) -> i64 {
     i64::from_be_bytes(fnv_1a(bytes).max(1).to_be_bytes())

@@ -29,9 +29,8 @@ pub mod streams;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::broker::Broker;
 use crate::controller::configs::{GroupTimeouts, consumer_group_timeouts};
-use crate::controller::image::{MetadataDelta, MetadataImage};
+use crate::controller::image::MetadataImage;
 pub use crate::coordinator::partition_for;
 use crate::coordinator::{CoordinatorContext, Coordinators};
 use crate::io::Ctx;
@@ -41,7 +40,8 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::TxnMarker;
 pub(crate) use outcome::{GroupFollowUp, GroupOutcome};
 use shard::GroupShard;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The topic with the state of groups.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
@@ -134,24 +134,10 @@ impl GroupCoordinators {
     }
 }
 
-impl Broker {
-    /// Committed metadata removed topics: removes the offsets that groups had committed for them.
-    pub(crate) fn on_topics_deleted(&mut self, cx: &mut Ctx, delta: &MetadataDelta) {
-        let deleted: BTreeSet<String> = delta
-            .removed_topics
-            .values()
-            .map(|topic| topic.name.clone())
-            .filter(|name| name != OFFSETS_TOPIC)
-            .collect();
-        if !deleted.is_empty() {
-            self.with_groups(cx, |groups, cx, context| {
-                groups.for_each_shard(cx, context, |shard, cx, context| {
-                    shard.remove_deleted_topics(cx, context, &deleted)
-                });
-            });
-            self.with_share_states(cx, |states, cx, context| {
-                states.for_each_shard(cx, context, |shard, cx, context| shard.remove_deleted_topics(cx, context));
-            });
-        }
-    }
+/// Applies what a record contains for a member; `None` is a tombstone.
+fn apply_entry<V: Clone>(to: &mut BTreeMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
+    match value {
+        Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
+        None => to.remove(key),
+    };
 }

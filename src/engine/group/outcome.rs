@@ -6,7 +6,7 @@ use crate::coordinator::DeferredResponse;
 use crate::group::record::GroupRecord;
 use crate::io::RequestToken;
 use crate::observe::GroupEvent;
-use crate::share::state_operations::ShareOperation;
+use crate::share::state_client::ShareOperation;
 use crate::time::Instant;
 use crate::txn::markers::MarkerId;
 use bytes::Bytes;

@@ -6,7 +6,7 @@
 //! Kafka 4: offsets in version 4 (1 if they have their own expiry time), groups in version 3. All versions are read. An
 //! unknown type is no error, because a later broker may have written it.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_string, put_varint};
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_legacy_string, put_string, put_varint};
 use crate::group::consumer::record::ConsumerRecord;
 use crate::group::share::record::ShareGroupRecord;
 use crate::group::streams::record::StreamsRecord;
@@ -283,22 +283,6 @@ fn read_member(version: i16, from: &mut FieldReader) -> Result<MemberMetadata, M
         subscription,
         assignment,
     })
-}
-
-/// The key of a record about a group, or about one part of it: a member, or a regular expression of its subscription.
-pub(in crate::group) fn encode_key(kind: i16, group: &str, name: Option<&Arc<str>>) -> Bytes {
-    let mut to = BytesMut::with_capacity(64);
-    to.put_i16(kind);
-    put_legacy_string(&mut to, group);
-    if let Some(name) = name {
-        put_legacy_string(&mut to, name);
-    }
-    to.freeze()
-}
-
-pub(crate) fn put_legacy_string(to: &mut BytesMut, text: &str) {
-    to.put_i16(i16::try_from(text.len()).expect("names come from the wire, where they are as short"));
-    to.put_slice(text.as_bytes());
 }
 
 fn put_legacy_nullable_string(to: &mut BytesMut, text: Option<&str>) {

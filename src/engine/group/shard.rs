@@ -17,11 +17,11 @@ use crate::group::image::{GroupShardImage, ImageChange};
 use crate::group::member::JoinParams;
 use crate::group::outcome::{ClassicGroupEnv, GroupFollowUp, GroupOutcome};
 use crate::group::record::{CommittedOffset, GroupRecord};
-use crate::group::share::handlers::ShareGroup;
+use crate::group::share::ShareGroup;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareGroupRecord;
 use crate::group::shared_state::SharedGroupState;
-use crate::group::streams::handlers::StreamsGroup;
+use crate::group::streams::StreamsGroup;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsRecord;
 use crate::group::{GroupKind, OFFSETS_TOPIC, offsets, responses};
@@ -30,7 +30,7 @@ use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, GroupEvent};
 use crate::share::settings::share_group_config;
-use crate::share::state_operations::{ShareOperation, ShareOperationKind};
+use crate::share::state_client::{ShareOperation, ShareOperationKind};
 use crate::time::Instant;
 use crate::txn::markers::MarkerId;
 use crate::txn::metadata::NO_PRODUCER;
@@ -425,7 +425,7 @@ impl GroupShard {
 
     /// Removes the offsets of deleted topics, even if new topics have their names. `removed` has the names of topics
     /// that were just deleted: offsets without a topic id belong to those.
-    pub(super) fn remove_deleted_topics(
+    pub(crate) fn remove_deleted_topics(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,

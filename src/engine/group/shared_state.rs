@@ -3,7 +3,7 @@
 
 use crate::config::ClusterConfig;
 use crate::io::{Ctx, RequestToken};
-use crate::share::state_operations::ShareOperation;
+use crate::share::state_client::ShareOperation;
 use crate::time::Instant;
 use crate::txn::markers::MarkerId;
 use kafka_protocol::messages::DeleteGroupsResponse;

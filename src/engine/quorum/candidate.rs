@@ -9,8 +9,7 @@
 
 use crate::io::{Ctx, Wake};
 use crate::mutant::Mutant;
-use crate::observe::EventKind;
-use crate::quorum::report::{VoteDecision, VoteRejection};
+use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
 use crate::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, Role, SentRequest};
 use crate::rpc::Rpc;

@@ -30,8 +30,8 @@ mod voters;
 #[cfg(test)]
 mod tests;
 
+pub use crate::observe::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
 pub use leader::{NotLeaderError, QuorumDescription, QuorumReplica};
-pub use report::{PendingQuorumRequest, RecentRecord, VoteDecision, VoteRejection};
 pub use request::QuorumRequest;
 pub use snapshot::CommittedMetadata;
 pub use voters::{VoterChangeError, VoterSet};

@@ -7,12 +7,11 @@
 
 use crate::controller::record::MetadataRecord;
 use crate::io::Wake;
-use crate::observe::QuorumSnapshot;
+use crate::observe::{PendingQuorumRequest, QuorumSnapshot, RecentRecord, VoteDecision, VoteRejection};
 use crate::quorum::follower::FetchState;
 use crate::quorum::{Quorum, Role, SentRequest};
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -22,77 +21,6 @@ const VOTE_DECISIONS_MAX: usize = 16;
 const RECENT_MAX: usize = 32;
 /// How many of the newest leader epochs are reported.
 const EPOCHS_MAX: usize = 12;
-
-/// Why a vote is refused.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum VoteRejection {
-    /// The request is for a voter with another log directory (KIP-853).
-    OtherDirectory,
-    /// The candidate is not a voter.
-    NotAVoter,
-    /// The voter has lost data, and does not vote until it has caught up.
-    #[serde(rename = "InDoubt")]
-    Recovering,
-    /// The voter is in a later epoch.
-    StaleEpoch { epoch: i32 },
-    /// The candidate's log is behind the voter's (Raft §5.4.1): epoch of the last record and log end of each.
-    LogBehind {
-        /// The candidate's.
-        theirs: (i32, i64),
-        /// The voter's.
-        ours: (i32, i64),
-    },
-    /// The voter has voted for this broker.
-    VotedFor(BrokerId),
-    /// The epoch has a leader, or the voter can reach the one it follows (KIP-996).
-    HasLeader(BrokerId),
-}
-
-/// A vote request, and the voter's decision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VoteDecision {
-    /// When, by the voter's clock.
-    pub at: Instant,
-    pub epoch: i32,
-    pub candidate: BrokerId,
-    /// It was a pre-vote (KIP-996).
-    pub is_pre_vote: bool,
-    /// The reason for a refusal; `None` if the vote was granted.
-    #[serde(rename = "refusal")]
-    pub rejection: Option<VoteRejection>,
-}
-
-/// A pending request to another broker.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum PendingQuorumRequest {
-    /// Requests a vote.
-    Vote {
-        /// The candidate's epoch.
-        epoch: i32,
-        /// It is a pre-vote.
-        is_pre_vote: bool,
-    },
-    /// Announces its epoch (BeginQuorumEpoch).
-    Begin,
-    /// Announces the end of its epoch (EndQuorumEpoch).
-    End,
-    /// Fetches records.
-    Fetch {
-        /// From this offset on.
-        offset: i64,
-    },
-    /// Fetches a snapshot.
-    Snapshot,
-}
-
-/// A record of the metadata log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RecentRecord {
-    pub offset: i64,
-    /// The epoch of the leader that wrote it.
-    pub epoch: i32,
-    pub record: Arc<MetadataRecord>,
-}
 
 /// The newest records: a leader's when it writes them, all others' when they are committed.
 #[derive(Debug, Clone, Default)]

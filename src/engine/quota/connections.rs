@@ -3,7 +3,8 @@
 //!
 //! The host that accepts connections asks this module first. The engine sees a connection only after that.
 
-use crate::quota::image::{QuotaImage, QuotaLimit};
+use crate::quota::image::QuotaImage;
+use crate::quota::limit::QuotaLimit;
 use crate::quota::rate::{QuotaWindows, Rate};
 use crate::time::Instant;
 use core::net::IpAddr;
@@ -42,7 +43,7 @@ impl ConnectionQuotas {
 mod tests {
     use super::*;
     use crate::controller::record::MetadataRecord;
-    use crate::quota::image::{QuotaEntity, QuotaKey};
+    use crate::quota::limit::{QuotaEntity, QuotaKey};
 
     #[test]
     fn only_the_address_that_exceeds_its_quota_is_delayed() {

@@ -3,6 +3,7 @@
 //!
 //! | file | contents |
 //! |---|---|
+//! | `limit.rs` | the entity, type and limit of one quota |
 //! | `image.rs` | quotas in the metadata, and which of them applies to a client |
 //! | `rate.rs` | how usage is measured |
 //! | `connections.rs` | new connections by address |
@@ -19,13 +20,15 @@
 
 pub mod connections;
 pub mod image;
+pub mod limit;
 pub(crate) mod mutations;
 pub mod rate;
 
 use crate::io::{Ctx, Effect, RequestToken};
 use crate::observe::EventKind;
+use crate::quota::limit::{ONE, QuotaKey, QuotaLimit};
 use crate::time::Instant;
-use image::{ONE, QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
+use image::{QuotaGroup, QuotaImage};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::ConnectionId;
 use rate::{QuotaWindows, Rate};

@@ -3,7 +3,8 @@
 //! Above the limit, newer versions of CreateTopics, DeleteTopics and CreatePartitions are refused with
 //! THROTTLING_QUOTA_EXCEEDED. Older versions succeed, and the broker then stops reading from the client for a while.
 
-use crate::quota::image::{QuotaGroup, QuotaImage, QuotaKey, QuotaLimit};
+use crate::quota::image::{QuotaGroup, QuotaImage};
+use crate::quota::limit::{QuotaKey, QuotaLimit};
 use crate::quota::rate::{QuotaWindows, TokenBucket};
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;

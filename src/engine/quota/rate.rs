@@ -3,7 +3,7 @@
 //!
 //! Invariant: the memory depends only on the number of windows.
 
-use crate::quota::image::{ONE, QuotaLimit};
+use crate::quota::limit::{ONE, QuotaLimit};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 

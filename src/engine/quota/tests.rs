@@ -2,7 +2,7 @@
 
 use crate::group::tests::Cluster;
 use crate::observe::EventKind;
-use crate::quota::image::{QuotaKey, QuotaLimit};
+use crate::quota::limit::{QuotaKey, QuotaLimit};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};

@@ -37,7 +37,6 @@ mod watermark;
 #[cfg(test)]
 mod tests;
 
-use crate::api::{ReplicaApi, RequestContext};
 use crate::config::{ClusterConfig, TopicConfig};
 use crate::controller::image::MetadataImage;
 use crate::data_loss::StoreLosses;
@@ -147,18 +146,6 @@ impl ReplicaManager {
             replicas.partitions.insert(id, Replica::new(log, topic, Arc::clone(&config), high_watermark));
         }
         Ok(replicas)
-    }
-
-    /// Handles a client's request about replicas.
-    pub(crate) fn handle_request<R: ReplicaApi>(
-        &mut self,
-        cx: &mut Ctx,
-        rpc: &mut Rpc,
-        env: &ReplicaEnv,
-        caller: &RequestContext,
-        request: &R,
-    ) {
-        self.run_step(cx, rpc, env, |replicas, cx| R::handle(replicas, cx, env, caller, request));
     }
 
     /// Lets a request change replicas, and then handles the consequences: responses, requests to other brokers, timers.

@@ -9,8 +9,8 @@
 use super::partition::{Replica, VerificationState};
 use super::{ReplicaAccess, ReplicaEnv, ReplicaManager, resolve_topic};
 use crate::controller::record::ConfigResource;
-use crate::txn::verification::VerificationRequest;
-use kafka_protocol::messages::ProduceRequest;
+use crate::txn::metadata::TopicPartition;
+use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -212,4 +212,19 @@ pub(super) fn produce_error_code(error: ErrorCode, version: i16) -> ErrorCode {
         | ErrorCode::NotCoordinator => ErrorCode::NotEnoughReplicas,
         error => error,
     }
+}
+
+/// The verification that a request needs before it is handled.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct VerificationRequest {
+    /// The transactional id.
+    pub id: Arc<str>,
+    /// Producer and epoch.
+    pub producer: (i64, i16),
+    /// Whether to add the partitions to the transaction; otherwise only verifies them.
+    pub adds_partitions: bool,
+    /// The partitions, with their guards.
+    pub partitions: Vec<(TopicPartition, PartitionId, VerificationGuard)>,
+    /// Partitions that the verification omits, because this broker found an error for them.
+    pub refused: Vec<(TopicName, PartitionId, ErrorCode)>,
 }

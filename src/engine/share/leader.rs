@@ -6,71 +6,20 @@
 //! Invariants: a request gets one response, unless its connection has closed. A waiting fetch is checked again when
 //! something changes that it waits for. The client's right to read a topic is checked each time a partition is used.
 
-use crate::access::login::ClientIdentity;
-use crate::access::rules::Authorizer;
 use crate::coordinator::{CoordinatorContext, TimerQueue};
-use crate::io::{Ctx, RequestToken, Wake};
+use crate::io::{Ctx, Wake};
 use crate::replica::{ReplicaAccess, ReplicaManager};
 use crate::share::in_flight::{AcknowledgeParams, AcknowledgementBatch, InFlightRecords};
 use crate::share::partition::{AckOrigin, SharePartition, SharePartitionState, to_client_error};
+use crate::share::request::{ShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
 use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
 use crate::share::{SharePartitionKey, is_retriable};
-use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId};
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// What a member requests.
-#[derive(Debug, Clone, Copy)]
-pub struct ShareFetchLimits {
-    /// The response waits for this many bytes.
-    pub min_bytes: usize,
-    /// The maximum number of bytes; one batch is always allowed.
-    pub max_bytes: usize,
-    pub max_records: i64,
-    /// Whether `max_records` is a strict limit; otherwise the last batch is delivered completely.
-    pub is_strict: bool,
-    /// How many records one entry in the response covers.
-    pub batch_size: i64,
-}
-
-#[derive(Debug, Clone, Copy)]
-pub enum ShareRequestKind {
-    /// ShareFetch with its limits; `None` if it requests no records.
-    Fetch(Option<ShareFetchLimits>),
-    /// ShareAcknowledge.
-    Acknowledge,
-}
-
-/// A request of a member without a response yet.
-#[derive(Debug, Clone)]
-pub struct ShareRequest {
-    pub token: RequestToken,
-    pub connection: ConnectionId,
-    /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
-    pub version: i16,
-    pub group: Arc<str>,
-    pub member: Arc<str>,
-    pub kind: ShareRequestKind,
-    /// Whether it ends the session.
-    pub ends_session: bool,
-    /// How long it waits for records.
-    pub deadline: Instant,
-    /// The acknowledged partitions, each with its result.
-    pub acks: Vec<(PartitionId, Option<ErrorCode>)>,
-}
-
-impl ShareRequest {
-    /// Whether its client may read a partition now.
-    pub(super) fn may_read(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
-        let rights = Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
-        rights.is_none_or(|rights| rights.allows_read("", id.topic.0))
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum ShareTimer {
@@ -293,7 +242,7 @@ impl SharePartitionManager {
             session.parked = None;
         }
         let lock_ms = share_group_config(context.env.image, context.env.config, &request.group).lock_ms;
-        super::fetch::respond(cx, context, &request, found, lock_ms);
+        super::request::respond(cx, context, &request, found, lock_ms);
     }
 
     /// Ends a member's session and releases its records.

@@ -2,8 +2,8 @@
 //! given to one of them at a time, and each record is acknowledged on its own. Who is in a group is known in
 //! `group/share/`.
 //!
-//! - [`in_flight`], [`partition`], [`session`], [`leader`], [`fetch`]: the leader of a partition gives its records out and
-//!   takes acknowledgements.
+//! - [`in_flight`], [`partition`], [`session`], [`request`], [`leader`], [`fetch`]: the leader of a partition gives its
+//!   records out and takes acknowledgements.
 //! - [`record`], [`shard`]: the coordinator of a share partition keeps in `__share_group_state` what has become of its
 //!   records. There is one [`shard::ShareCoordinatorShard`] per partition of that topic, hosted by `engine/coordinator/`.
 //! - [`state_client`], [`state_operations`]: leaders, group coordinators and administrators ask these coordinators.
@@ -16,6 +16,7 @@ pub mod in_flight;
 pub(crate) mod leader;
 pub(crate) mod partition;
 pub mod record;
+pub(crate) mod request;
 pub(crate) mod session;
 pub mod settings;
 pub mod shard;

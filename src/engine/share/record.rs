@@ -4,8 +4,7 @@
 //! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka also writes changes
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_varint};
-use crate::group::record::put_legacy_string;
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_legacy_string, put_length, put_varint};
 use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::{PartitionId, TopicId};

@@ -1,66 +1,37 @@
-//! Work that needs responses of several share coordinators: states that a group coordinator creates or deletes, and
-//! requests of clients about them.
+//! Requests from a broker to the coordinators of share partitions, on other brokers and on itself (Kafka's
+//! `PersisterStateManager`), and the responses to requests of other brokers.
+//!
+//! Invariant: a request gets one response. While a partition of `__share_group_state` has no coordinator, or one that
+//! is loading, the request is repeated for some time.
+//!
+//! Also work that needs responses of several share coordinators: states that a group coordinator creates or deletes,
+//! and requests of clients about them.
 
-use crate::api::share_group_offsets::{self, GroupToDescribe};
+use crate::api::share_group_offsets;
 use crate::api::share_group_state;
 use crate::broker::Broker;
-use crate::io::{Ctx, RequestToken};
-use kafka_protocol::messages::{AlterShareGroupOffsetsResponse, DeleteShareGroupOffsetsResponse};
+use crate::coordinator::CoordinatorContext;
+use crate::io::Ctx;
+use crate::rpc::{Rpc, RpcPurpose};
+use crate::share::leader::SharePartitionManager;
+use crate::share::shard::{AddressedResponse, StateRequester};
+use crate::share::state_client::{
+    PendingOperation, PendingStateRequest, RequestAndResponse, ShareOperation, ShareOperationKind, ShareStateCaller,
+};
+use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey, is_retriable};
 use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
+use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
 use kafkarium_protocol::share_state::{ShareStateRequest, ShareStateResponse};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The part of this broker that waits for the response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ShareStateCaller {
-    /// The leader of the partition.
-    Leader,
-    /// A piece of share work, and the index in it.
-    Work(u64, usize),
-}
-
-#[derive(Debug, Clone, PartialEq)]
-pub enum ShareOperationKind {
-    /// A group's partitions get a state.
-    Initialize { group: Arc<str> },
-    /// DeleteGroups: the request, and the group's index in it.
-    DeleteGroup { group: Arc<str>, index: (u64, usize) },
-    /// A request of the APIs between brokers.
-    State { token: RequestToken, api: ApiKey },
-    /// DescribeShareGroupOffsets.
-    Describe { token: RequestToken, version: i16, groups: Vec<GroupToDescribe> },
-    /// AlterShareGroupOffsets, with the response for success.
-    Alter { token: RequestToken, group: Arc<str>, response: AlterShareGroupOffsetsResponse },
-    /// DeleteShareGroupOffsets, with the response for success.
-    Delete { token: RequestToken, group: Arc<str>, response: DeleteShareGroupOffsetsResponse },
-}
-
-/// An operation that needs responses of several share coordinators, with its requests.
-#[derive(Debug, Clone, PartialEq)]
-pub struct ShareOperation {
-    pub kind: ShareOperationKind,
-    pub requests: Vec<ShareStateRequest>,
-}
-
-/// A request with its response.
-pub type RequestAndResponse = (ShareStateRequest, ShareStateResponse);
-
-#[derive(Debug, Clone)]
-struct PendingOperation {
-    kind: ShareOperationKind,
-    responses: Vec<Option<RequestAndResponse>>,
-    left: usize,
-}
-
-/// All operations on share states that are in progress.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct PendingOperations {
-    operations: BTreeMap<u64, PendingOperation>,
-    last: u64,
-}
+/// The pause before a failed request is repeated, in milliseconds.
+const RETRY_MS: u64 = 50;
+/// How long a request is repeated, in milliseconds.
+const RETRY_TIMEOUT_MS: u64 = 10_000;
 
 impl Broker {
     /// Sends all requests of an operation.
@@ -89,7 +60,7 @@ impl Broker {
     }
 
     /// Handles the response to one of these requests.
-    pub(super) fn on_share_operation_response(
+    fn on_share_operation_response(
         &mut self,
         cx: &mut Ctx,
         number: u64,
@@ -171,6 +142,144 @@ impl Broker {
         ) -> R,
     ) -> Result<R, ErrorCode> {
         self.with_groups(cx, |groups, cx, context| groups.with_shard(cx, context, group, act))
+    }
+
+    /// Calls the leader of share partitions.
+    pub(crate) fn with_shares<R>(
+        &mut self,
+        cx: &mut Ctx,
+        act: impl FnOnce(&mut SharePartitionManager, &mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        let mut shares = std::mem::take(&mut self.shares);
+        let result = self.with_coordinator_context(cx, |cx, context| act(&mut shares, cx, context));
+        self.shares = shares;
+        result
+    }
+
+    /// Calls the coordinators of share partitions.
+    pub(crate) fn with_share_states<R>(
+        &mut self,
+        cx: &mut Ctx,
+        act: impl FnOnce(&mut ShareCoordinators, &mut Ctx, &mut CoordinatorContext) -> R,
+    ) -> R {
+        let mut states = std::mem::take(&mut self.share_states);
+        let result = self.with_coordinator_context(cx, |cx, context| act(&mut states, cx, context));
+        self.share_states = states;
+        result
+    }
+
+    /// Another broker sends a request to a coordinator on this one.
+    pub(crate) fn on_share_state_request(
+        &mut self,
+        cx: &mut Ctx,
+        requester: StateRequester,
+        request: &ShareStateRequest,
+    ) {
+        self.with_share_states(cx, |states, cx, context| states.operation(cx, context, requester, request));
+    }
+
+    /// Sends a request to the coordinator of a share partition.
+    fn request_share_state(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
+        self.share_calls.last += 1;
+        let number = self.share_calls.last;
+        let deadline = cx.now.plus_millis(RETRY_TIMEOUT_MS);
+        self.share_calls.calls.insert(number, PendingStateRequest { caller, request, deadline });
+        self.send_share_state_request(cx, number);
+    }
+
+    fn send_share_state_request(&mut self, cx: &mut Ctx, number: u64) {
+        let Some(call) = self.share_calls.calls.get(&number) else { return };
+        let request = call.request.clone();
+        let key = SharePartitionKey::new(&request.group, request.partition);
+        match ShareCoordinators::coordinator_of(&self.image, &key.coordinator_key()) {
+            None => {
+                let header = RequestHeader {
+                    api: ApiKey::FindCoordinator,
+                    version: 0,
+                    correlation_id: 0,
+                    client_id: None,
+                    client_host: None,
+                };
+                self.create_internal_topic(cx, &header, SHARE_TOPIC);
+                self.on_share_state_response(cx, number, None);
+            }
+            Some(broker) if broker == self.config.broker => {
+                self.on_share_state_request(cx, StateRequester::Local(number), &request);
+            }
+            Some(broker) => {
+                let timeout_ms = self.config.cluster.peer_request_timeout_ms;
+                self.rpc.send(cx, broker, RpcPurpose::ShareState(number), PeerRequest::ShareState(request), timeout_ms);
+            }
+        }
+    }
+
+    /// Handles another broker's response; `None` if there was none.
+    pub(crate) fn on_share_state_peer_response(&mut self, cx: &mut Ctx, number: u64, response: Option<PeerResponse>) {
+        let response = match response {
+            Some(PeerResponse::ShareState(response)) => Some(response),
+            _ => None,
+        };
+        self.on_share_state_response(cx, number, response);
+    }
+
+    fn on_share_state_response(&mut self, cx: &mut Ctx, number: u64, response: Option<ShareStateResponse>) {
+        let Some(call) = self.share_calls.calls.get(&number) else { return };
+        let error = response.as_ref().map_or(ErrorCode::NetworkException, |response| response.error);
+        if is_retriable(error) && cx.now < call.deadline {
+            self.share_calls.retries.insert((cx.now.plus_millis(RETRY_MS), number));
+            return;
+        }
+        let PendingStateRequest { caller, request, .. } = self.share_calls.calls.remove(&number).expect("just seen");
+        let response = response.unwrap_or_else(|| ShareStateResponse::from_error(request.api_name(), error));
+        match caller {
+            ShareStateCaller::Leader => {
+                self.with_shares(cx, |shares, cx, context| shares.on_state_response(cx, context, &request, &response))
+            }
+            ShareStateCaller::Work(work, index) => self.on_share_operation_response(cx, work, index, request, response),
+        }
+    }
+
+    /// Ends each step of a broker: notifies the leaders of share partitions of changes, and sends requests and
+    /// responses. False if there was nothing to do.
+    pub(crate) fn finish_share_step(&mut self, cx: &mut Ctx) -> bool {
+        let changed = self.replicas.take_share_changes();
+        if !changed.is_empty() {
+            self.with_shares(cx, |shares, cx, context| shares.on_partitions_changed(cx, context, &changed));
+        }
+        let responses = std::mem::take(&mut self.share_states.shared.ready);
+        let requests = self.shares.take_state_requests();
+        let works = std::mem::take(&mut self.groups.shared.share_works);
+        let is_any = !(changed.is_empty() && responses.is_empty() && requests.is_empty() && works.is_empty());
+        for AddressedResponse { requester, response } in responses {
+            match requester {
+                StateRequester::Peer(broker, id) => Rpc::respond(cx, broker, id, PeerResponse::ShareState(response)),
+                StateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
+            }
+        }
+        for request in requests {
+            self.request_share_state(cx, ShareStateCaller::Leader, request);
+        }
+        for (work, result) in works {
+            match result {
+                Ok(()) => self.begin_share_operation(cx, work),
+                Err(error) => self.fail_share_operation(cx, work, error),
+            }
+        }
+        is_any
+    }
+
+    /// Handles expired timers.
+    pub(crate) fn wake_shares(&mut self, cx: &mut Ctx) {
+        if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
+            self.with_shares(cx, |shares, cx, context| shares.on_wake(cx, context));
+        }
+        while let Some(&(at, number)) = self.share_calls.retries.first() {
+            if at > cx.now {
+                break;
+            }
+            self.share_calls.retries.pop_first();
+            self.send_share_state_request(cx, number);
+        }
     }
 }
 

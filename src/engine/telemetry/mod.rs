@@ -9,8 +9,7 @@
 
 pub mod subscriptions;
 
-use crate::api::{BrokerApi, RequestContext};
-use crate::broker::Broker;
+use crate::api::RequestContext;
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::time::Instant;
@@ -18,7 +17,6 @@ use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::{
     ApiVersionsRequest, GetTelemetrySubscriptionsRequest, GetTelemetrySubscriptionsResponse, PushTelemetryRequest,
-    PushTelemetryResponse,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::compression::Compression;
@@ -123,7 +121,7 @@ impl ClientMetricsManager {
         instance
     }
 
-    fn get_subscriptions(
+    pub fn get_subscriptions(
         &mut self,
         cx: &mut Ctx,
         image: &MetadataImage,
@@ -150,7 +148,7 @@ impl ClientMetricsManager {
             .with_requested_metrics(names.collect())
     }
 
-    fn push(
+    pub fn push(
         &mut self,
         now: Instant,
         image: &MetadataImage,
@@ -193,22 +191,6 @@ impl ClientMetricsManager {
 fn subscription_id(metrics: &RequestedMetrics, id: Uuid) -> i32 {
     let text = format!("{:?} {} {id}", metrics.metrics, metrics.interval_ms);
     crc32c::crc32c(text.as_bytes()).cast_signed()
-}
-
-impl BrokerApi for GetTelemetrySubscriptionsRequest {
-    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
-        let response = broker.telemetry.get_subscriptions(cx, &broker.image, max_bytes, &caller, &request);
-        cx.respond(caller.token, response);
-    }
-}
-
-impl BrokerApi for PushTelemetryRequest {
-    fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
-        let error = broker.telemetry.push(cx.now, &broker.image, max_bytes, &caller, &request);
-        cx.respond(caller.token, PushTelemetryResponse::default().with_error_code(error.code()));
-    }
 }
 
 #[cfg(test)]

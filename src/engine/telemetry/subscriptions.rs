@@ -4,7 +4,8 @@
 //! The subscription [`BUILT_IN_SUBSCRIPTION`] always exists, and requests the metrics that the console shows. Its settings can be changed
 //! like any others; with an empty list of `metrics` it requests nothing.
 
-use crate::controller::config_table::{self, ConfigScope, split_list};
+use crate::controller::config_def::ConfigScope;
+use crate::controller::config_table::{self, split_list};
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
 use crate::pattern;

@@ -1,30 +1,18 @@
 //! The checks of a leader before the first records (or offsets) of a transaction: whether the coordinator has added the
 //! partition to it, or, for clients with version 2, a request to add it (KIP-890; Kafka's `AddPartitionsToTxnManager`).
 //! Meanwhile the request waits here, and so do later ones of the same connection.
+//! `api/verification.rs` sends the checks.
 //!
 //! Invariants: an append after the response uses the guard that was created before the (last) request, so a marker in
 //! between is noticed. The requests of a connection are executed in their order.
 
-use crate::api::{RequestContext, produce, txn_offset_commit};
-use crate::broker::Broker;
-use crate::io::{Ctx, Wake};
-use crate::replica::resolve_topic;
-use crate::replica::verification::{VerificationGuard, VerificationResults};
-use crate::rpc::RpcPurpose;
+use crate::api::RequestContext;
+use crate::io::Wake;
+use crate::replica::verification::VerificationRequest;
 use crate::time::Instant;
-use crate::txn::metadata::TopicPartition;
-use crate::txn::{AddRequester, coordinator_of};
-use kafka_protocol::messages::{ProduceRequest, TopicName, TxnOffsetCommitRequest};
-use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::ids::{ConnectionId, PartitionId};
-use kafkarium_protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
+use kafka_protocol::messages::{ProduceRequest, TxnOffsetCommitRequest};
+use kafkarium_protocol::ids::ConnectionId;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
-
-/// The pause before a retry while the previous transaction is ending, and its maximum, in milliseconds
-/// (`add.partitions.to.txn.retry.backoff.ms` and its maximum).
-const RETRY_MS: u64 = 20;
-const RETRY_MAX_MS: u64 = 100;
 
 /// A client's request that may have to wait.
 #[derive(Debug, Clone)]
@@ -42,37 +30,22 @@ pub(crate) enum TransactionalRequest {
     TxnOffsetCommit(TxnOffsetCommitRequest),
 }
 
-/// The verification that a request needs before it is handled.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct VerificationRequest {
-    /// The transactional id.
-    pub id: Arc<str>,
-    /// Producer and epoch.
-    pub producer: (i64, i16),
-    /// Whether to add the partitions to the transaction; otherwise only verifies them.
-    pub adds_partitions: bool,
-    /// The partitions, with their guards.
-    pub partitions: Vec<(TopicPartition, PartitionId, VerificationGuard)>,
-    /// Partitions that the verification omits, because this broker found an error for them.
-    pub refused: Vec<(TopicName, PartitionId, ErrorCode)>,
-}
-
 #[derive(Debug, Clone)]
-struct PendingVerification {
-    deferred: DeferredRequest,
-    verification: VerificationRequest,
-    retry_until: Instant,
+pub(crate) struct PendingVerification {
+    pub(crate) deferred: DeferredRequest,
+    pub(crate) verification: VerificationRequest,
+    pub(crate) retry_until: Instant,
 }
 
 /// All requests that wait for a coordinator to verify their transaction.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PendingVerifications {
-    pending: BTreeMap<u64, PendingVerification>,
-    last: u64,
+    pub(crate) pending: BTreeMap<u64, PendingVerification>,
+    pub(crate) last: u64,
     /// Verifications that will be retried.
-    retries: BTreeSet<(Instant, u64)>,
+    pub(crate) retries: BTreeSet<(Instant, u64)>,
     /// Connections with a waiting request, and their later requests.
-    queued: BTreeMap<ConnectionId, VecDeque<DeferredRequest>>,
+    pub(crate) queued: BTreeMap<ConnectionId, VecDeque<DeferredRequest>>,
 }
 
 impl PendingVerifications {
@@ -91,127 +64,5 @@ impl PendingVerifications {
         self.queued.remove(&connection);
         self.pending.retain(|_, pending| pending.deferred.caller.connection != connection);
         self.retries.retain(|(_, number)| self.pending.contains_key(number));
-    }
-}
-
-impl Broker {
-    /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
-    /// connection.
-    pub(crate) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredRequest) {
-        if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
-            return queued.push_back(deferred);
-        }
-        let version = deferred.caller.header.version;
-        let verification = match &deferred.request {
-            TransactionalRequest::Produce(request) => {
-                self.with_replicas(cx, |replicas, _, _, env| replicas.verification_for_produce(env, version, request))
-            }
-            TransactionalRequest::TxnOffsetCommit(request) => {
-                txn_offset_commit::verification_request(self, cx, version, request)
-            }
-        };
-        match verification {
-            Some(verification) => self.start_verification(cx, deferred, verification),
-            None => self.execute_verified(cx, deferred, &VerificationResults::default()),
-        }
-    }
-
-    fn execute_verified(
-        &mut self,
-        cx: &mut Ctx,
-        DeferredRequest { caller, request }: DeferredRequest,
-        verified: &VerificationResults,
-    ) {
-        match request {
-            TransactionalRequest::Produce(request) => produce::write_verified(self, cx, &caller, request, verified),
-            TransactionalRequest::TxnOffsetCommit(request) => {
-                txn_offset_commit::commit_verified(self, cx, &caller, &request, verified);
-            }
-        }
-    }
-
-    /// Sends a verification request. The client's request is handled after the response.
-    fn start_verification(&mut self, cx: &mut Ctx, deferred: DeferredRequest, verification: VerificationRequest) {
-        let connection = deferred.caller.connection;
-        self.verifications.last += 1;
-        let number = self.verifications.last;
-        self.verifications.queued.entry(connection).or_default();
-        let retry_until = cx.now.plus_millis(RETRY_MAX_MS);
-        self.verifications.pending.insert(number, PendingVerification { deferred, verification, retry_until });
-        self.send_verification(cx, number);
-    }
-
-    fn send_verification(&mut self, cx: &mut Ctx, number: u64) {
-        let Some(pending) = self.verifications.pending.get(&number) else { return };
-        let verification = &pending.verification;
-        let request = AddPartitionsToTxnRequest {
-            transactional_id: Arc::clone(&verification.id),
-            producer_id: verification.producer.0,
-            producer_epoch: verification.producer.1,
-            verify_only: !verification.adds_partitions,
-            partitions: verification.partitions.iter().map(|(name, _, _)| name.clone()).collect(),
-        };
-        match coordinator_of(&self.image, &verification.id) {
-            None => {
-                let results = vec![ErrorCode::CoordinatorNotAvailable; request.partitions.len()];
-                self.on_verified(cx, number, Some(results));
-            }
-            Some(coordinator) if coordinator == self.config.broker => {
-                self.add_partitions(cx, AddRequester::Local(number), request);
-            }
-            Some(coordinator) => {
-                let timeout_ms = self.config.cluster.peer_request_timeout_ms;
-                let request = PeerRequest::AddPartitionsToTxn(request);
-                self.rpc.send(cx, coordinator, RpcPurpose::Verification(number), request, timeout_ms);
-            }
-        }
-    }
-
-    /// Retries verifications that are due.
-    pub(crate) fn retry_verifications(&mut self, cx: &mut Ctx) {
-        while let Some(&(at, number)) = self.verifications.retries.first() {
-            if at > cx.now {
-                break;
-            }
-            self.verifications.retries.pop_first();
-            if let Some(pending) = self.verifications.pending.get_mut(&number) {
-                self.replicas.renew_guards(&mut pending.verification);
-            }
-            self.send_verification(cx, number);
-        }
-    }
-
-    /// Handles the coordinator's response, with a result for each partition; `None` if there was none.
-    pub(crate) fn on_verified(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
-        let Some(pending) = self.verifications.pending.get(&number) else { return };
-        let is_busy = results.as_ref().is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
-        if is_busy && pending.verification.adds_partitions && cx.now < pending.retry_until {
-            self.verifications.retries.insert((cx.now.plus_millis(RETRY_MS), number));
-            return;
-        }
-        let PendingVerification { deferred, verification, .. } =
-            self.verifications.pending.remove(&number).expect("just seen");
-        let results = results.unwrap_or_else(|| vec![ErrorCode::NetworkException; verification.partitions.len()]);
-        let refused = verification.refused.into_iter().map(|(name, id, error)| {
-            // The topic may exist by now, and was requested by name.
-            let topic = resolve_topic(&self.image, &name, id.topic.0).unwrap_or(id.topic);
-            (PartitionId::new(topic, id.partition), Err(error))
-        });
-        let mut verified: VerificationResults = refused.collect();
-        for ((_, id, guard), result) in verification.partitions.into_iter().zip(results) {
-            verified.insert(id, if result.is_none() { Ok(guard) } else { Err(result) });
-        }
-        let connection = deferred.caller.connection;
-        self.execute_verified(cx, deferred, &verified);
-        // Handles the connection's later requests, up to the next one that has to wait.
-        let queued = self.verifications.queued.remove(&connection).unwrap_or_default();
-        let mut queued = queued.into_iter();
-        while let Some(next) = queued.next() {
-            self.verify_and_execute(cx, next);
-            if let Some(waiting) = self.verifications.queued.get_mut(&connection) {
-                waiting.extend(queued);
-                break;
-            }
-        }
     }
 }

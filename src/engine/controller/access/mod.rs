@@ -5,7 +5,7 @@ use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, 
 use crate::access::filter::AclFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
 use crate::api::{AdminApi, ControllerApi};
-use crate::controller::AdminContext;
+use crate::controller::admin_context::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;

@@ -2,10 +2,13 @@
 //! and 2) in the controller (KIP-48, `DelegationTokenControlManager`). The broker that received the request has already
 //! refused it if tokens are off or the client has not logged in (`api/delegation_tokens.rs`).
 
+use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
-use crate::api::delegation_tokens::{token_requester, validate_create_token};
+use crate::access::login::ANONYMOUS;
+use crate::access::rules::Authorizer;
+use crate::api::delegation_tokens::{authorizer_for, token_requester};
 use crate::api::{AdminApi, ControllerApi, MetadataView, RequestContext};
-use crate::controller::AdminContext;
+use crate::controller::admin_context::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
@@ -23,7 +26,7 @@ const REQUESTER_FROM: i16 = 3;
 const ERROR_TIMESTAMP: i64 = -1;
 
 /// The owner of a requested token: another user, or the requester.
-pub(crate) fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> String {
+fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> String {
     match request.owner_principal_name.as_deref().filter(|name| !name.is_empty()) {
         Some(name) => format!("{}:{name}", request.owner_principal_type.as_deref().unwrap_or(USER_TYPE)),
         None => requester.to_owned(),
@@ -31,7 +34,7 @@ pub(crate) fn token_owner(request: &CreateDelegationTokenRequest, requester: &st
 }
 
 /// The response without a token (`CreateDelegationTokenResponse.prepareResponse`).
-pub(crate) fn create_token_response(
+fn create_token_response(
     version: i16,
     error: ErrorCode,
     owner: &str,
@@ -183,4 +186,31 @@ pub(in crate::controller) fn remove_expired(draft: &mut DecisionBuilder, now_ms:
     let tokens = draft.image.access.tokens.values();
     let ids: Vec<String> = tokens.filter(|token| token.is_expired(now_ms)).map(|token| token.id.clone()).collect();
     ids.into_iter().for_each(|id| draft.push(MetadataRecord::RemoveDelegationToken { id }));
+}
+
+/// Checks a request for a new token on the broker.
+fn validate_create_token(
+    view: &MetadataView,
+    caller: &RequestContext,
+    request: &CreateDelegationTokenRequest,
+) -> Option<Response> {
+    let version = caller.header.version;
+    let client = match token_requester(view, caller) {
+        Ok((_, client)) => client,
+        Err(error) => {
+            let requester = caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());
+            return Some(create_token_response(version, error, &token_owner(request, requester), requester).into());
+        }
+    };
+    let owner = token_owner(request, &client.principal);
+    let is_for_another = owner != client.principal;
+    let may = |authorizer: Authorizer| authorizer.allows(Operation::CreateTokens, ResourceType::User, &owner);
+    let refused = if is_for_another && !authorizer_for(view, caller).is_none_or(may) {
+        ErrorCode::DelegationTokenAuthorizationFailed
+    } else if request.renewers.iter().any(|renewer| renewer.principal_type.as_str() != USER_TYPE) {
+        ErrorCode::InvalidPrincipalType
+    } else {
+        return None;
+    };
+    Some(create_token_response(version, refused, &owner, &client.principal).into())
 }

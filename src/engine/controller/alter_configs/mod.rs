@@ -8,7 +8,8 @@
 //! Deviation: Kafka also clears the ELR of a partition without ISR, which then cannot have a leader. No record is acknowledged there, so the eligible
 //! replicas stay complete, and they are kept.
 
-use crate::controller::config_table::{self, ConfigScope, ConfigType, UpdateMode};
+use crate::controller::config_def::{ConfigScope, ConfigType, UpdateMode};
+use crate::controller::config_table;
 use crate::controller::configs::{self, DynamicConfigs};
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;

@@ -5,13 +5,14 @@
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
+use crate::controller::admin_context::AdminContext;
 use crate::controller::alter_configs::{ApiError, validate_topic_configs};
 use crate::controller::config_entries::{self, ConfigEntry};
+use crate::controller::configs;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::image::TopicImage;
 use crate::controller::placement::ReplicaPlacer;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use crate::controller::{AdminContext, configs};
 use crate::observe::{ElectionReason, EventKind};
 use crate::prng::Prng;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;

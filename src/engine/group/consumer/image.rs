@@ -4,11 +4,11 @@
 //! Invariant: `owners` follows from the current assignments; while a compacted log is read, the last assignment of a
 //! partition counts. In an image from decisions no partition has two owners.
 
+use crate::group::apply_entry;
 use crate::group::consumer::record::{
     ConsumerMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, Partitions, ResolvedRegex,
     iter_partitions,
 };
-use crate::group::image::apply_entry;
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

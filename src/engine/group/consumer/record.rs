@@ -4,8 +4,7 @@
 //! Type 4 (the partitions of subscribed topics) was replaced by a hash in type 3; it is read and ignored. Kafka uses
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
-use crate::group::record::encode_key;
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, encode_key, put_length, put_string, put_varint};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};

@@ -14,32 +14,11 @@ use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
 use crate::group::{GroupFollowUp, GroupKind, GroupOutcome};
 use crate::io::{Ctx, RequestToken};
 use crate::share::settings::share_group_config;
-use crate::time::Instant;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::text;
 use std::sync::Arc;
-
-/// The part of a share group's state that is not in its records.
-#[derive(Debug, Clone, Default)]
-pub struct ShareGroup {
-    /// Its members' timers, and its last rebalances.
-    pub timers: GroupTimers,
-    /// Whether share coordinators are initializing states of its partitions.
-    pub is_initializing: bool,
-}
-
-impl ShareGroup {
-    /// The group of an image: its members' sessions start now.
-    pub fn load(image: &ShareGroupImage, now: Instant, session_timeout_ms: u64) -> ShareGroup {
-        let mut group = ShareGroup::default();
-        for (id, _) in image.members() {
-            group.timers.set(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
-        }
-        group
-    }
-}
 
 fn progress(image: &ShareGroupImage) -> GroupProgress {
     GroupProgress { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }

@@ -1,8 +1,8 @@
 //! The state of a share group in its records: its epoch, its members with their partitions, and the partitions with a
 //! state. Only [`ShareGroupImage::apply`] changes it.
 
+use crate::group::apply_entry;
 use crate::group::consumer::record::{GroupEpoch, Partitions};
-use crate::group::image::apply_entry;
 use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, StatePartitionMetadata};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;

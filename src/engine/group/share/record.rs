@@ -1,12 +1,11 @@
 //! The records of share groups, byte for byte as Kafka 4.2 writes them: types 10 to 15 of `__consumer_offsets`. Their
 //! keys have the old encoding, their values are flexible from version 0 on.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, encode_key, put_length, put_string, put_varint};
 use crate::group::consumer::record::{
     AssignmentEpochs, GroupEpoch, Partitions, put_nullable, read_names, read_numbers, read_partitions, write_names,
     write_partitions,
 };
-use crate::group::record::encode_key;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};

@@ -9,7 +9,7 @@ use crate::group::share::record::{ShareGroupRecord, StateTopic, StateTopics};
 use crate::group::{GroupFollowUp, GroupOutcome};
 use crate::io::Ctx;
 use crate::observe::GroupEvent;
-use crate::share::state_operations::{ShareOperation, ShareOperationKind};
+use crate::share::state_client::{ShareOperation, ShareOperationKind};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};

@@ -11,6 +11,7 @@ use crate::group::membership::GroupProgress;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
+use crate::group::streams::rebalance_timeout_ms;
 use crate::group::streams::record::{StreamsMember, StreamsRecord, TaskSet, Tasks};
 use crate::group::streams::topics::ConfiguredTopology;
 use crate::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
@@ -31,46 +32,6 @@ pub const LEAVE_EPOCH: i32 = -1;
 const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
-
-/// The part of a Streams group's state that is not in its records. It is lost with the coordinator.
-#[derive(Debug, Clone, Default)]
-pub struct StreamsGroup {
-    /// Its members' timers, and when the topics were last checked.
-    pub timers: GroupTimers,
-    /// The result of the last check of the topics.
-    topology: Option<Arc<ConfiguredTopology>>,
-    /// The first member that requested a shutdown of the application.
-    shut_down_by: Option<Arc<str>>,
-    /// When the initial rebalance delay of a new group ends.
-    initial_delay_until: Option<Instant>,
-    /// Rises when the tasks of a member with an endpoint change.
-    endpoint_epoch: i32,
-}
-
-impl StreamsGroup {
-    /// The group of an image: its members' sessions start now.
-    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroup {
-        let mut group = StreamsGroup::default();
-        for (id, member) in image.members() {
-            group.timers.set(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
-            if image.current(id).state == MemberState::UnrevokedPartitions {
-                group.timers.set(id, MemberTimer::Revocation, now.plus_millis(rebalance_timeout_ms(member)));
-            }
-        }
-        group
-    }
-
-    /// Notes a member's request to shut down the application. It may send that when it leaves.
-    fn record_shutdown_request(&mut self, heartbeat: &StreamsHeartbeat) {
-        if heartbeat.shuts_down {
-            self.shut_down_by.get_or_insert_with(|| Arc::clone(&heartbeat.member));
-        }
-    }
-}
-
-fn rebalance_timeout_ms(member: &StreamsMember) -> u64 {
-    u64::try_from(member.rebalance_timeout_ms).unwrap_or(0)
-}
 
 fn progress(image: &StreamsGroupImage) -> GroupProgress {
     GroupProgress {

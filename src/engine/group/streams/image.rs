@@ -1,8 +1,8 @@
 //! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members, their target and
 //! current tasks. Only [`StreamsGroupImage::apply`] changes it.
 
+use crate::group::apply_entry;
 use crate::group::consumer::record::MemberState;
-use crate::group::image::apply_entry;
 use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsEpoch, StreamsMember, StreamsRecord, TaskSet,
 };

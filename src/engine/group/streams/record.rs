@@ -3,9 +3,8 @@
 //!
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
-use crate::coordinator::fields::{FieldReader, MalformedRecordError, put_length, put_string, put_varint};
+use crate::coordinator::fields::{FieldReader, MalformedRecordError, encode_key, put_length, put_string, put_varint};
 use crate::group::consumer::record::{MemberState, put_nullable, read_numbers};
-use crate::group::record::encode_key;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::messages::WireField;
 use kafkarium_protocol::messages::streams::Topology;

@@ -1,0 +1,20 @@
+//! What a handler knows about a client's request, apart from its content.
+
+use crate::access::login::ClientIdentity;
+use crate::io::RequestToken;
+use kafkarium_protocol::codec::RequestHeader;
+use kafkarium_protocol::ids::ConnectionId;
+use std::sync::Arc;
+
+/// The origin and the version of a request.
+#[derive(Debug, Clone)]
+pub(crate) struct RequestContext {
+    /// Identifies the request.
+    pub token: RequestToken,
+    pub connection: ConnectionId,
+    pub header: RequestHeader,
+    /// The client, if its access is limited.
+    pub client: Option<Arc<ClientIdentity>>,
+    /// The client, if it uses a secured listener, whatever its rights are.
+    pub login: Option<Arc<ClientIdentity>>,
+}

@@ -1,0 +1,143 @@
+//! Asks the coordinator about the transaction of a Produce or TxnOffsetCommit request, and then executes the request.
+//! `txn/verification.rs` has the waiting requests and the invariants.
+
+use crate::api::{produce, txn_offset_commit};
+use crate::broker::Broker;
+use crate::io::Ctx;
+use crate::replica::resolve_topic;
+use crate::replica::verification::{VerificationRequest, VerificationResults};
+use crate::rpc::RpcPurpose;
+use crate::txn::verification::{DeferredRequest, PendingVerification, TransactionalRequest};
+use crate::txn::{AddRequester, coordinator_of};
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::PartitionId;
+use kafkarium_protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
+use std::sync::Arc;
+
+/// The pause before a retry while the previous transaction is ending, and its maximum, in milliseconds
+/// (`add.partitions.to.txn.retry.backoff.ms` and its maximum).
+const RETRY_MS: u64 = 20;
+
+const RETRY_MAX_MS: u64 = 100;
+
+impl Broker {
+    /// Handles a request after a coordinator has verified its transaction, and after the earlier requests of the same
+    /// connection.
+    pub(crate) fn verify_and_execute(&mut self, cx: &mut Ctx, deferred: DeferredRequest) {
+        if let Some(queued) = self.verifications.queued.get_mut(&deferred.caller.connection) {
+            return queued.push_back(deferred);
+        }
+        let version = deferred.caller.header.version;
+        let verification = match &deferred.request {
+            TransactionalRequest::Produce(request) => {
+                self.with_replicas(cx, |replicas, _, _, env| replicas.verification_for_produce(env, version, request))
+            }
+            TransactionalRequest::TxnOffsetCommit(request) => {
+                txn_offset_commit::verification_request(self, cx, version, request)
+            }
+        };
+        match verification {
+            Some(verification) => self.start_verification(cx, deferred, verification),
+            None => self.execute_verified(cx, deferred, &VerificationResults::default()),
+        }
+    }
+
+    fn execute_verified(
+        &mut self,
+        cx: &mut Ctx,
+        DeferredRequest { caller, request }: DeferredRequest,
+        verified: &VerificationResults,
+    ) {
+        match request {
+            TransactionalRequest::Produce(request) => produce::write_verified(self, cx, &caller, request, verified),
+            TransactionalRequest::TxnOffsetCommit(request) => {
+                txn_offset_commit::commit_verified(self, cx, &caller, &request, verified);
+            }
+        }
+    }
+
+    /// Sends a verification request. The client's request is handled after the response.
+    fn start_verification(&mut self, cx: &mut Ctx, deferred: DeferredRequest, verification: VerificationRequest) {
+        let connection = deferred.caller.connection;
+        self.verifications.last += 1;
+        let number = self.verifications.last;
+        self.verifications.queued.entry(connection).or_default();
+        let retry_until = cx.now.plus_millis(RETRY_MAX_MS);
+        self.verifications.pending.insert(number, PendingVerification { deferred, verification, retry_until });
+        self.send_verification(cx, number);
+    }
+
+    fn send_verification(&mut self, cx: &mut Ctx, number: u64) {
+        let Some(pending) = self.verifications.pending.get(&number) else { return };
+        let verification = &pending.verification;
+        let request = AddPartitionsToTxnRequest {
+            transactional_id: Arc::clone(&verification.id),
+            producer_id: verification.producer.0,
+            producer_epoch: verification.producer.1,
+            verify_only: !verification.adds_partitions,
+            partitions: verification.partitions.iter().map(|(name, _, _)| name.clone()).collect(),
+        };
+        match coordinator_of(&self.image, &verification.id) {
+            None => {
+                let results = vec![ErrorCode::CoordinatorNotAvailable; request.partitions.len()];
+                self.on_verified(cx, number, Some(results));
+            }
+            Some(coordinator) if coordinator == self.config.broker => {
+                self.add_partitions(cx, AddRequester::Local(number), request);
+            }
+            Some(coordinator) => {
+                let timeout_ms = self.config.cluster.peer_request_timeout_ms;
+                let request = PeerRequest::AddPartitionsToTxn(request);
+                self.rpc.send(cx, coordinator, RpcPurpose::Verification(number), request, timeout_ms);
+            }
+        }
+    }
+
+    /// Retries verifications that are due.
+    pub(crate) fn retry_verifications(&mut self, cx: &mut Ctx) {
+        while let Some(&(at, number)) = self.verifications.retries.first() {
+            if at > cx.now {
+                break;
+            }
+            self.verifications.retries.pop_first();
+            if let Some(pending) = self.verifications.pending.get_mut(&number) {
+                self.replicas.renew_guards(&mut pending.verification);
+            }
+            self.send_verification(cx, number);
+        }
+    }
+
+    /// Handles the coordinator's response, with a result for each partition; `None` if there was none.
+    pub(crate) fn on_verified(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
+        let Some(pending) = self.verifications.pending.get(&number) else { return };
+        let is_busy = results.as_ref().is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
+        if is_busy && pending.verification.adds_partitions && cx.now < pending.retry_until {
+            self.verifications.retries.insert((cx.now.plus_millis(RETRY_MS), number));
+            return;
+        }
+        let PendingVerification { deferred, verification, .. } =
+            self.verifications.pending.remove(&number).expect("just seen");
+        let results = results.unwrap_or_else(|| vec![ErrorCode::NetworkException; verification.partitions.len()]);
+        let refused = verification.refused.into_iter().map(|(name, id, error)| {
+            // The topic may exist by now, and was requested by name.
+            let topic = resolve_topic(&self.image, &name, id.topic.0).unwrap_or(id.topic);
+            (PartitionId::new(topic, id.partition), Err(error))
+        });
+        let mut verified: VerificationResults = refused.collect();
+        for ((_, id, guard), result) in verification.partitions.into_iter().zip(results) {
+            verified.insert(id, if result.is_none() { Ok(guard) } else { Err(result) });
+        }
+        let connection = deferred.caller.connection;
+        self.execute_verified(cx, deferred, &verified);
+        // Handles the connection's later requests, up to the next one that has to wait.
+        let queued = self.verifications.queued.remove(&connection).unwrap_or_default();
+        let mut queued = queued.into_iter();
+        while let Some(next) = queued.next() {
+            self.verify_and_execute(cx, next);
+            if let Some(waiting) = self.verifications.queued.get_mut(&connection) {
+                waiting.extend(queued);
+                break;
+            }
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! What the controller gives to the handler of an admin request.
+
+use crate::controller::brokers::BrokerSessions;
+use crate::controller::decision_builder::DecisionBuilder;
+use crate::prng::Prng;
+use crate::quota::mutations::MutationPermits;
+
+/// What the controller uses to decide a client's request.
+pub(crate) struct AdminContext<'a, 'i> {
+    /// The decision in progress.
+    pub(super) draft: &'a mut DecisionBuilder<'i>,
+    /// Which brokers are alive.
+    pub(super) sessions: &'a mut BrokerSessions,
+    /// Randomness: topic ids, placement.
+    pub(super) rng: &'a mut Prng,
+    /// How many partitions may be created and deleted for the client.
+    pub(super) permits: MutationPermits<'a>,
+    /// The version of request and response.
+    pub(super) version: i16,
+    pub(super) principal: &'a str,
+    /// Wall time, in milliseconds.
+    pub(super) wall_ms: i64,
+}

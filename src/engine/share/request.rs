@@ -1,0 +1,211 @@
+//! A member's ShareFetch or ShareAcknowledge request that waits at the leader, and its response.
+
+use crate::access::login::ClientIdentity;
+use crate::access::rules::Authorizer;
+use crate::controller::image::BrokerImage;
+use crate::coordinator::CoordinatorContext;
+use crate::io::{Ctx, RequestToken};
+use crate::replica::leader_hint;
+use crate::share::in_flight::AcquiredRecords;
+use crate::time::Instant;
+use bytes::Bytes;
+use kafka_protocol::messages::{
+    BrokerId as WireBroker, ShareAcknowledgeResponse, ShareFetchResponse, share_acknowledge_response as acknowledged,
+    share_fetch_response as fetched,
+};
+use kafka_protocol::protocol::StrBytes;
+use kafkarium_protocol::error::ErrorCode;
+use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
+use kafkarium_protocol::newer_versions::LOCK_TIMEOUT;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What a member requests.
+#[derive(Debug, Clone, Copy)]
+pub struct ShareFetchLimits {
+    /// The response waits for this many bytes.
+    pub min_bytes: usize,
+    /// The maximum number of bytes; one batch is always allowed.
+    pub max_bytes: usize,
+    pub max_records: i64,
+    /// Whether `max_records` is a strict limit; otherwise the last batch is delivered completely.
+    pub is_strict: bool,
+    /// How many records one entry in the response covers.
+    pub batch_size: i64,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum ShareRequestKind {
+    /// ShareFetch with its limits; `None` if it requests no records.
+    Fetch(Option<ShareFetchLimits>),
+    /// ShareAcknowledge.
+    Acknowledge,
+}
+
+/// A request of a member without a response yet.
+#[derive(Debug, Clone)]
+pub struct ShareRequest {
+    pub token: RequestToken,
+    pub connection: ConnectionId,
+    /// The client, if its access is limited.
+    pub client: Option<Arc<ClientIdentity>>,
+    pub version: i16,
+    pub group: Arc<str>,
+    pub member: Arc<str>,
+    pub kind: ShareRequestKind,
+    /// Whether it ends the session.
+    pub ends_session: bool,
+    /// How long it waits for records.
+    pub deadline: Instant,
+    /// The acknowledged partitions, each with its result.
+    pub acks: Vec<(PartitionId, Option<ErrorCode>)>,
+}
+
+impl ShareRequest {
+    /// Whether its client may read a partition now.
+    pub(super) fn may_read(&self, context: &CoordinatorContext, id: PartitionId) -> bool {
+        let rights = Authorizer::for_client(context.env.image, context.env.config, self.client.as_deref());
+        rights.is_none_or(|rights| rights.allows_read("", id.topic.0))
+    }
+}
+
+/// The records that a member gets from a partition.
+#[derive(Debug, Clone)]
+pub struct ShareFetchResult {
+    pub(super) id: PartitionId,
+    pub(super) error: ErrorCode,
+    pub(super) records: Bytes,
+    pub(super) acquired: Vec<AcquiredRecords>,
+}
+
+/// The message of an error.
+fn error_message(error: ErrorCode) -> Option<StrBytes> {
+    (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))
+}
+
+/// The leaders of partitions, with their epochs.
+type Leaders = BTreeMap<PartitionId, (BrokerId, i32)>;
+
+/// The leaders of the partitions whose requests failed because they have moved.
+fn current_leaders(context: &CoordinatorContext, errors: impl Iterator<Item = (PartitionId, ErrorCode)>) -> Leaders {
+    let moved =
+        errors.filter(|(_, error)| matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch));
+    moved
+        .filter_map(|(id, _)| {
+            leader_hint(context.env.image, id).and_then(|hint| Some((id, (hint.broker?, hint.epoch))))
+        })
+        .collect()
+}
+
+/// The addresses of leaders.
+fn leader_endpoints<'a>(context: &CoordinatorContext<'a>, moved: &Leaders) -> BTreeMap<BrokerId, &'a BrokerImage> {
+    moved.values().filter_map(|(broker, _)| Some((*broker, context.env.image.brokers.get(broker)?))).collect()
+}
+
+/// Sends the response to a request.
+pub(super) fn respond(
+    cx: &mut Ctx,
+    context: &CoordinatorContext,
+    request: &ShareRequest,
+    found: Vec<ShareFetchResult>,
+    lock_ms: u64,
+) {
+    let lock_ms = i32::try_from(lock_ms).unwrap_or(i32::MAX);
+    match request.kind {
+        ShareRequestKind::Acknowledge => {
+            let mut response = acknowledge_response(context, request);
+            if request.version >= 2 {
+                LOCK_TIMEOUT.set(&mut response.unknown_tagged_fields, i64::from(lock_ms));
+            }
+            cx.respond(request.token, response);
+        }
+        ShareRequestKind::Fetch(_) => {
+            let response = fetch_response(context, request, found).with_acquisition_lock_timeout_ms(lock_ms);
+            cx.respond(request.token, response);
+        }
+    }
+}
+
+fn ack_results(request: &ShareRequest) -> impl Iterator<Item = (PartitionId, ErrorCode)> {
+    request.acks.iter().map(|(id, error)| (*id, error.unwrap_or(ErrorCode::None)))
+}
+
+fn acknowledge_response(context: &CoordinatorContext, request: &ShareRequest) -> ShareAcknowledgeResponse {
+    let moved = current_leaders(context, ack_results(request));
+    let mut topics: BTreeMap<TopicId, Vec<acknowledged::PartitionData>> = BTreeMap::new();
+    for (id, error) in ack_results(request) {
+        let mut partition = acknowledged::PartitionData::default()
+            .with_partition_index(id.partition)
+            .with_error_code(error.code())
+            .with_error_message(error_message(error));
+        if let Some((leader, epoch)) = moved.get(&id) {
+            partition.current_leader.leader_id = leader.0;
+            partition.current_leader.leader_epoch = *epoch;
+        }
+        topics.entry(id.topic).or_default().push(partition);
+    }
+    let topic = |(id, partitions): (TopicId, Vec<_>)| {
+        acknowledged::ShareAcknowledgeTopicResponse::default().with_topic_id(id.0).with_partitions(partitions)
+    };
+    let endpoint = |(id, broker): (BrokerId, &BrokerImage)| {
+        acknowledged::NodeEndpoint::default()
+            .with_node_id(WireBroker(id.0))
+            .with_host(StrBytes::from_string(broker.host.clone()))
+            .with_port(i32::from(broker.port))
+            .with_rack(broker.rack.clone().map(StrBytes::from_string))
+    };
+    ShareAcknowledgeResponse::default()
+        .with_responses(topics.into_iter().map(topic).collect())
+        .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
+}
+
+fn fetch_response(
+    context: &CoordinatorContext,
+    request: &ShareRequest,
+    found: Vec<ShareFetchResult>,
+) -> ShareFetchResponse {
+    let moved = current_leaders(context, ack_results(request).chain(found.iter().map(|found| (found.id, found.error))));
+    let mut partitions: BTreeMap<PartitionId, fetched::PartitionData> = BTreeMap::new();
+    let blank = |id: PartitionId| {
+        fetched::PartitionData::default().with_partition_index(id.partition).with_records(Some(Bytes::new()))
+    };
+    for (id, error) in ack_results(request) {
+        let partition = partitions.entry(id).or_insert_with(|| blank(id));
+        partition.acknowledge_error_code = error.code();
+        partition.acknowledge_error_message = error_message(error);
+    }
+    for ShareFetchResult { id, error, records, acquired } in found {
+        let partition = partitions.entry(id).or_insert_with(|| blank(id));
+        partition.error_code = error.code();
+        partition.error_message = error_message(error);
+        partition.records = Some(records);
+        let acquired = acquired.iter().map(|acquired| {
+            fetched::AcquiredRecords::default()
+                .with_first_offset(acquired.first)
+                .with_last_offset(acquired.last)
+                .with_delivery_count(acquired.delivery_count)
+        });
+        partition.acquired_records = acquired.collect();
+    }
+    let mut topics: BTreeMap<TopicId, Vec<fetched::PartitionData>> = BTreeMap::new();
+    for (id, mut partition) in partitions {
+        if let Some((leader, epoch)) = moved.get(&id) {
+            partition.current_leader.leader_id = leader.0;
+            partition.current_leader.leader_epoch = *epoch;
+        }
+        topics.entry(id.topic).or_default().push(partition);
+    }
+    let topic = |(id, partitions): (TopicId, Vec<_>)| {
+        fetched::ShareFetchableTopicResponse::default().with_topic_id(id.0).with_partitions(partitions)
+    };
+    let endpoint = |(id, broker): (BrokerId, &BrokerImage)| {
+        fetched::NodeEndpoint::default()
+            .with_node_id(WireBroker(id.0))
+            .with_host(StrBytes::from_string(broker.host.clone()))
+            .with_port(i32::from(broker.port))
+            .with_rack(broker.rack.clone().map(StrBytes::from_string))
+    };
+    ShareFetchResponse::default()
+        .with_responses(topics.into_iter().map(topic).collect())
+        .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
+}
