@@ -5,10 +5,9 @@
 use super::reference::escape_cell;
 use crate::cli::sections::wrap_options;
 use kafkarium_engine::config::{ClusterConfig, Timing};
+use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigValidator, UpdateMode};
 use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
-use kafkarium_engine::controller::config_table::{
-    BROKER_CONFIGS, ConfigDef, ConfigScope, ConfigType, ConfigValidator, GROUP_CONFIGS, TOPIC_CONFIGS, UpdateMode, find,
-};
+use kafkarium_engine::controller::config_table::{BROKER_CONFIGS, GROUP_CONFIGS, TOPIC_CONFIGS, find};
 use kafkarium_engine::controller::static_config::{self, StaticConfigError};
 use kafkarium_protocol::api::ApiKey;
 use std::fmt::Write as _;

@@ -7,7 +7,8 @@
 
 use crate::live::client_link::ClientLink;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
-use kafkarium_engine::quota::image::{QuotaImage, QuotaKey};
+use kafkarium_engine::quota::image::QuotaImage;
+use kafkarium_engine::quota::limit::QuotaKey;
 use kafkarium_engine::quota::rate::QuotaWindows;
 use kafkarium_engine::time::Instant;
 use std::net::IpAddr;

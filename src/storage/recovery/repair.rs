@@ -62,7 +62,7 @@ impl JournalRepair {
 
     /// Notes ranges of the database that cannot be read, except those that were noted before.
     pub fn record_holes(&mut self, holes: &[(LogId, Range<i64>)]) {
-        let recorded = self.tail.meta_keys(kafkarium_engine::data_loss::PREFIX);
+        let recorded = self.tail.meta_keys(kafkarium_engine::io::LOSS_META_PREFIX);
         for (log, hole) in holes {
             let Some(partition) = self.tail.log(*log).map(|log| log.partition) else { continue };
             let reason = "the database is damaged there".to_owned();

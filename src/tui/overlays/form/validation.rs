@@ -12,7 +12,8 @@ use crate::overlays::fields::FieldValidation;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::ProduceDraft;
 use kafkarium_command::values::{Setting, parse_duration};
-use kafkarium_engine::controller::config_table::{self, ConfigScope};
+use kafkarium_engine::controller::config_def::ConfigScope;
+use kafkarium_engine::controller::config_table;
 
 /// The most partitions a form asks for.
 pub(super) const PARTITIONS_MAX: u32 = 10_000;
