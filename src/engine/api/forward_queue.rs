@@ -2,7 +2,6 @@
 
 use crate::io::{RequestToken, Wake};
 use crate::time::Instant;
-use kafkarium_protocol::codec::AdminRequest;
 use kafkarium_protocol::peer::ForwardRequest;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -95,6 +94,7 @@ mod tests {
     use super::*;
     use kafka_protocol::messages::UpdateFeaturesRequest;
     use kafkarium_protocol::api::ApiKey;
+    use kafkarium_protocol::codec::AdminRequest;
     use kafkarium_protocol::codec::RequestHeader;
 
     #[test]

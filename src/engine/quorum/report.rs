@@ -7,10 +7,9 @@
 
 use crate::controller::record::MetadataRecord;
 use crate::io::Wake;
-use crate::observe::{PendingQuorumRequest, QuorumSnapshot, RecentRecord, VoteDecision, VoteRejection};
+use crate::observe::{PendingQuorumRequest, QuorumSnapshot, RecentRecord, VoteDecision};
 use crate::quorum::follower::FetchState;
 use crate::quorum::{Quorum, Role, SentRequest};
-use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -137,6 +136,8 @@ fn to_pending_request(sent: SentRequest) -> PendingQuorumRequest {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::observe::VoteRejection;
+    use crate::time::Instant;
 
     fn decision(at_ms: u64, epoch: i32, rejection: Option<VoteRejection>) -> VoteDecision {
         VoteDecision { at: Instant::from_millis(at_ms), epoch, candidate: BrokerId(2), is_pre_vote: true, rejection }
