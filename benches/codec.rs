@@ -2,7 +2,8 @@
 //! record bytes, though neither copies them: what is measured is the cost around them. `cargo bench --bench codec`.
 
 use bytes::Bytes;
-use divan::{AllocProfiler, Bencher, counter::BytesCount};
+use divan::counter::BytesCount;
+use divan::{AllocProfiler, Bencher};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;

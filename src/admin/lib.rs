@@ -25,10 +25,8 @@ pub mod transactions;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestError;
-use kafkarium_client::RequestErrorKind;
-use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::{RequestError, RequestErrorKind, RequestTarget};
 use kafkarium_command::values::pluralize;
 use kafkarium_command::{
     Command, ConfigCommand, CredentialCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand,

@@ -21,9 +21,8 @@ use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::MemberEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::values::{StartPosition, unescape};
-use kafkarium_command::{AutoOffsetReset, ConsumeOptions as Wanted, GroupOptions, GroupProtocol};
-use kafkarium_net::ClientDriver;
-use kafkarium_net::wall_ms;
+use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupOptions, GroupProtocol};
+use kafkarium_net::{ClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_text::escape;
@@ -43,7 +42,7 @@ const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 #[group(skip)]
 pub struct ConsumeArgs {
     #[command(flatten)]
-    wanted: Wanted,
+    wanted: ConsumeOptions,
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
@@ -76,7 +75,7 @@ pub fn start_position(from: StartPosition) -> StartOffset {
 impl ConsumeArgs {
     /// Reads until the end, as many as were wanted, or until it is interrupted.
     pub fn run(&self) -> CliResult {
-        let Wanted { topic, membership, .. } = &self.wanted;
+        let ConsumeOptions { topic, membership, .. } = &self.wanted;
         let explained = |failure| {
             self.cluster.explain_missing_acl(failure, AccessRight::to_read(topic), membership.group.as_deref())
         };
@@ -157,7 +156,7 @@ impl ConsumeArgs {
         out: &mut impl Write,
         read: &mut usize,
     ) -> CliResult {
-        let Wanted { from, follow, max, membership, .. } = &self.wanted;
+        let ConsumeOptions { from, follow, max, membership, .. } = &self.wanted;
         // Records after the end do not exist yet.
         let follows = *follow || *from == StartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);

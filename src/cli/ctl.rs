@@ -8,9 +8,9 @@
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::Args;
-use kafkarium_cluster::control_socket::{ControlAnswer, ControlClient};
+use kafkarium_cluster::control_socket::ControlClient;
 use kafkarium_cluster::data_dir;
-use kafkarium_command::{Command, ConsoleCommand, Reply};
+use kafkarium_command::{Command, ConsoleCommand, JsonReply, Reply};
 use kafkarium_observer::observation::file;
 use serde_json::json;
 use std::io;
@@ -66,10 +66,10 @@ impl CtlArgs {
         };
         let saved = file::write_new_file(path, &recording);
         let data = json!({ "file": path.to_string_lossy(), "bytes": recording.len() });
-        self.print_response(&ControlAnswer::from(saved.map_or_else(Reply::failed, |text| Reply::with_data(text, data))))
+        self.print_response(&JsonReply::from(saved.map_or_else(Reply::failed, |text| Reply::with_data(text, data))))
     }
 
-    fn print_response(&self, response: &ControlAnswer) -> CliResult {
+    fn print_response(&self, response: &JsonReply) -> CliResult {
         match self.output {
             OutputFormat::Json => output::print_json(response)?,
             OutputFormat::Text if response.ok => output::print_text(&response.text)?,

@@ -5,19 +5,16 @@
 //!
 //! Not here: the format of a lesson (`kafkarium_lessons`) and the player (`cluster::player`).
 
-use super::attach;
 use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryArgs};
 use super::input::TextFile;
-use super::output;
+use super::{attach, output};
 use clap::Args;
 use kafkarium_cluster::attached::{AttachedLessonHost, NodeCommand, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::LiveBackend;
-use kafkarium_cluster::live::LiveCluster;
-use kafkarium_cluster::live::{LiveHost, LiveLesson};
+use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveHost, LiveLesson};
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability, ListenerOptions};
 use kafkarium_cluster::player::{self, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_cluster::sim::backend::SimBackend;

@@ -11,13 +11,12 @@
 
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::new_runtime;
 use super::output::{self, OutputFormat};
 use super::progress::{ProgressTimer, TERMINAL_INTERVAL, format_rate};
 use super::records::{InputFormat, RecordParser, SchemaEncoders, expand_template};
 use super::schemas::SchemaArgs;
 use super::window::SendWindow;
-use super::{csv_input, input};
+use super::{csv_input, input, new_runtime};
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
 use kafkarium_admin::rights::AccessRight;
@@ -25,8 +24,7 @@ use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_command::values::{ByteSize, Rate, Setting, parse_duration, unescape};
 use kafkarium_command::{Acks, parse_acks};
-use kafkarium_net::ClientDriver;
-use kafkarium_net::wall_ms;
+use kafkarium_net::{ClientDriver, wall_ms};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
 use serde_json::json;

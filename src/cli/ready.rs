@@ -8,9 +8,8 @@
 //! Not here: when the cluster is ready.
 
 use super::exit::{CliError, ExitStatus};
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 /// A ready file, removed when it is dropped.
 #[derive(Debug)]

@@ -30,7 +30,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-pub use kafkarium_command::JsonReply as ControlAnswer;
+use kafkarium_command::JsonReply;
 
 /// The longest request, bytes: far beyond any command.
 const MAX_REQUEST_BYTES: u64 = 1 << 20;
@@ -216,7 +216,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
             Ok(request) => handle_request(&request, api),
             Err(error) => Reply::failed_with(Reply::USAGE, format!("no request: {error}")),
         };
-        write_line(&mut responses, &ControlAnswer::from(reply))?;
+        write_line(&mut responses, &JsonReply::from(reply))?;
         if !is_complete {
             // The rest of a request that was too long, or the end.
             return Ok(());
@@ -245,12 +245,12 @@ impl ControlClient {
     }
 
     /// Executes one line there and waits for its response, however long it takes.
-    pub fn run(&mut self, line: &str) -> io::Result<ControlAnswer> {
+    pub fn run(&mut self, line: &str) -> io::Result<JsonReply> {
         self.send(&ControlRequest { line: line.to_owned(), ..ControlRequest::default() })
     }
 
     /// Requests the recording that a line names. `Err`: why there is none, as an answer.
-    pub fn recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, ControlAnswer>> {
+    pub fn recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, JsonReply>> {
         let response = self.send(&ControlRequest { line: line.to_owned(), recording: true, facts: false })?;
         match response.data.as_str().filter(|_| response.ok) {
             Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
@@ -271,7 +271,7 @@ impl ControlClient {
         }
     }
 
-    fn send(&mut self, request: &ControlRequest) -> io::Result<ControlAnswer> {
+    fn send(&mut self, request: &ControlRequest) -> io::Result<JsonReply> {
         write_line(&mut self.requests, request)?;
         let mut response = String::new();
         if self.responses.read_line(&mut response)? == 0 {

@@ -18,8 +18,8 @@ use axum::routing::{get, post};
 use axum::{RequestExt, Router};
 use futures_util::future::BoxFuture;
 use kafkarium_schemas::registry::{
-    DeletedFilter, LENIENT, RegisterRequest, RegistryError, RegistryMode, RegistryState as Known, SchemaRegistry,
-    SchemaVersion, SubjectConfig, policy_name,
+    DeletedFilter, LENIENT, RegisterRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry, SchemaVersion,
+    SubjectConfig, policy_name,
 };
 use kafkarium_schemas::{CompatibilityLevel, Json, SchemaKind};
 use serde::Deserialize;
@@ -307,7 +307,7 @@ fn check_compatibility(registry: &SchemaRegistry, request: &RegistryRequest) -> 
     let subject = request.subject();
     let mut registration =
         RegisterRequest::from_json(&request.json_body()?, request.flag("normalize"))?.inherit_from(None)?;
-    let against = registry.query(|state: &Known| {
+    let against = registry.query(|state: &RegistryState| {
         let only = match version {
             // Every schema is compatible with a new subject.
             Some(None) => state.version(subject, None, false).ok().map(|(version, _)| version),

@@ -191,7 +191,7 @@ impl ClientCounters {
     }
 
     /// Handles the end of a connection.
-    pub fn closed(&mut self, connection: ConnectionId) {
+    pub fn on_connection_closed(&mut self, connection: ConnectionId) {
         let Some(mut counters) = self.connections.remove(&connection) else { return };
         if counters.is_changed {
             if self.closed.len() >= CLOSED_MAX {
@@ -569,10 +569,10 @@ mod tests {
         let beat = HeartbeatRequest::default().with_group_id(StrBytes::from_static_str("billing").into());
         let beat = Request::Heartbeat(beat);
         client_counters.on_request((CONNECTION, RequestToken(1)), &header(ApiKey::Heartbeat), &beat, &image, at(1));
-        client_counters.closed(CONNECTION);
+        client_counters.on_connection_closed(CONNECTION);
         let report = client_counters.take_reports(at(2));
         assert_eq!((report.len(), &*report[0].identity.group), (1, "billing"));
-        client_counters.closed(CONNECTION);
+        client_counters.on_connection_closed(CONNECTION);
         assert!(client_counters.take_reports(at(3)).is_empty());
     }
 }

@@ -10,7 +10,6 @@ use rusqlite::ToSql;
 use rusqlite::types::{Assign, ValueRef};
 use serde_json::json;
 use std::borrow::Cow;
-use std::cell::Cell as Flag;
 use std::sync::{Arc, Mutex};
 
 /// A part of a record that is bytes to Kafka.
@@ -88,14 +87,14 @@ pub(super) struct RecordRow {
     pub value: Option<Bytes>,
     pub headers: Option<String>,
     /// Whether its value was checked for JSON.
-    pub is_json_checked: Flag<bool>,
+    pub is_json_checked: std::cell::Cell<bool>,
 }
 
 impl RecordRow {
     pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> RecordRow {
         let headers = if needs_headers { headers_to_json(&record.headers) } else { None };
         let Record { offset, timestamp, key, value, .. } = record;
-        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: Flag::new(false) }
+        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: std::cell::Cell::new(false) }
     }
 }
 

@@ -9,11 +9,10 @@ use super::system_tables::EventSource;
 use super::{QueryError, QueryMonitor, QueryProgress, RowSink, SqlSession, ValueRef, lock};
 use kafkarium_observer::view::{SqlCell, SqlResult, SqlState};
 use kafkarium_workload::Workload;
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 /// Its name for brokers.
 const CLIENT_ID: &str = "kafkarium-console";

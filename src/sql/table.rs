@@ -11,13 +11,12 @@ use super::topic_reader::TopicReader;
 use super::{SessionShared, lock, writer};
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
-use rusqlite::ffi;
 use rusqlite::types::{Value, ValueRef};
 use rusqlite::vtab::{
     Context, CreateVTab, Filters, IndexConstraintOp, IndexInfo, Inserts, UpdateVTab, Updates, VTab, VTabConnection,
     VTabCursor, VTabKind,
 };
-use rusqlite::{Error, Result};
+use rusqlite::{Error, Result, ffi};
 use std::borrow::Cow;
 use std::ffi::{CStr, c_int};
 use std::panic::AssertUnwindSafe;

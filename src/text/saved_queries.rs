@@ -3,9 +3,8 @@
 //! Invariant: a file is replaced as a whole, and only if the same name is saved again.
 
 use etcetera::BaseStrategy;
-use std::fs;
-use std::io;
 use std::path::PathBuf;
+use std::{fs, io};
 
 /// The tables that describe the cluster.
 pub const CLUSTER_TABLES: [&str; 5] =

@@ -12,7 +12,6 @@
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
 //! ASCII comes last, on the finished buffer.
 
-use super::attached;
 use super::headline::sentence::{HeadlineLevel, Tone};
 use super::headline::{self};
 use super::layout::{FrameLayout, WidthClass};
@@ -24,7 +23,7 @@ use super::screens::{FilterPrompt, Screen, error_pages, learn, records};
 use super::theme::{Background, ColorRole, Theme};
 use super::widgets::hints::HintRow;
 use super::widgets::timeline;
-use super::{glyphs, header};
+use super::{attached, glyphs, header};
 use kafkarium_observer::view::{ClockMode, ClusterView};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -68,9 +67,9 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Fram
     } else if model.is_cluster_empty() {
         // An empty cluster has no events for a timeline.
         let body = Rect { height: frame.body.height + frame.timeline.height, ..frame.body };
-        (model.parts().draw)(pen, model, view, FrameLayout { body, ..frame });
+        (model.spec().draw)(pen, model, view, FrameLayout { body, ..frame });
     } else {
-        (model.parts().draw)(pen, model, view, frame);
+        (model.spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
         pen.clear(frame.timeline, Background::Canvas);
         let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
@@ -244,11 +243,11 @@ fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Frame
     if let Some(shown) = model.echo.filter(|_| model.pending_confirm.is_none()) {
         return draw_key_echo(pen, shown, frame);
     }
-    let parts = model.parts();
-    match (parts.filter_prompt)(model) {
+    let spec = model.spec();
+    match (spec.filter_prompt)(model) {
         Some(filter) => draw_filter_hint(pen, filter, frame),
         None if model.past.is_some() => draw_past_hints(pen, model, frame),
-        None => (parts.draw_hints)(pen, model, view, frame),
+        None => (spec.draw_hints)(pen, model, view, frame),
     }
 }
 

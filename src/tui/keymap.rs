@@ -280,7 +280,7 @@ pub const KEYMAP: &[KeyBinding] = &{
     while at < all.len() {
         all[at] = match at.checked_sub(Screen::ALL.len()) {
             Some(shared) => SHARED[shared],
-            None => Screen::ALL[at].parts().tab.in_group(KeyGroup::Everywhere),
+            None => Screen::ALL[at].spec().tab.in_group(KeyGroup::Everywhere),
         };
         at += 1;
     }
@@ -390,7 +390,7 @@ pub(crate) fn key_help(parts: &ScreenSpec, name: &str) -> Option<(&'static str, 
 
 /// The key for a command. The palette shows it, so that users learn the shortcut.
 pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
-    let own = Screen::ALL.iter().flat_map(|screen| screen.parts().keys.0);
+    let own = Screen::ALL.iter().flat_map(|screen| screen.spec().keys.0);
     KEYMAP.iter().chain(own).find(|row| row.commands.contains(&name)).map(|row| row.keys)
 }
 
@@ -407,7 +407,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
-        Screen::ALL.into_iter().map(Screen::parts).chain([&records::PARTS])
+        Screen::ALL.into_iter().map(Screen::spec).chain([&records::SPEC])
     }
 
     fn key_names(keys: &str) -> impl Iterator<Item = &str> {

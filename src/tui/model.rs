@@ -140,11 +140,11 @@ impl Model {
     }
 
     /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
-    pub fn parts(&self) -> &'static ScreenSpec {
+    pub fn spec(&self) -> &'static ScreenSpec {
         match (&self.query, self.shown_messages()) {
-            (Some(_), _) if self.screen == Screen::Topics => &query::PARTS,
-            (_, Some(_)) => &records::PARTS,
-            _ => self.screen.parts(),
+            (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
+            (_, Some(_)) => &records::SPEC,
+            _ => self.screen.spec(),
         }
     }
 
@@ -169,7 +169,7 @@ impl Model {
 
     /// The rows that the screen leaves for the timeline.
     pub(crate) fn timeline_share(&self) -> TimelineShare {
-        if self.cluster.dense { TimelineShare::Least } else { self.screen.parts().share }
+        if self.cluster.dense { TimelineShare::Least } else { self.screen.spec().share }
     }
 
     /// The length of the timeline. A lesson takes seconds, which would fill only a few columns of the usual length.
@@ -206,7 +206,7 @@ impl Model {
             }),
             ..ViewRequest::default()
         };
-        (self.parts().request)(self, &mut request);
+        (self.spec().request)(self, &mut request);
         request
     }
 

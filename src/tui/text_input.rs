@@ -9,25 +9,25 @@ pub const INPUT_CHARS_MAX: usize = 8_192;
 /// The edit of a key in a text field. These are the keys of tui-input's back end for crossterm, which needs a terminal.
 fn edit_request(key: &KeyEvent) -> Option<InputRequest> {
     use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
-    use KeyModifiers as Held;
+    use KeyModifiers as Modifiers;
     Some(match (key.code, key.modifiers) {
-        (Backspace, Held::NONE) | (Char('h'), Held::CONTROL) => InputRequest::DeletePrevChar,
-        (Delete, Held::NONE) => InputRequest::DeleteNextChar,
-        (Left, Held::NONE) | (Char('b'), Held::CONTROL) => InputRequest::GoToPrevChar,
-        (Left, Held::CONTROL) | (Char('b'), Held::META) => InputRequest::GoToPrevWord,
-        (Right, Held::NONE) | (Char('f'), Held::CONTROL) => InputRequest::GoToNextChar,
-        (Right, Held::CONTROL) | (Char('f'), Held::META) => InputRequest::GoToNextWord,
-        (Home, Held::NONE) | (Char('a'), Held::CONTROL) => InputRequest::GoToStart,
-        (End, Held::NONE) | (Char('e'), Held::CONTROL) => InputRequest::GoToEnd,
-        (Char('w'), Held::CONTROL) | (Char('d'), Held::META) => InputRequest::DeletePrevWord,
-        (Backspace, Held::META | Held::ALT) => InputRequest::DeletePrevWord,
-        (Delete, Held::CONTROL) => InputRequest::DeleteNextWord,
-        (Char('u'), Held::CONTROL) => InputRequest::DeleteLine,
-        (Char('k'), Held::CONTROL) => InputRequest::DeleteTillEnd,
-        (Char('y'), Held::CONTROL) => InputRequest::Yank,
-        (Char(character), Held::NONE | Held::SHIFT) => InputRequest::InsertChar(character),
+        (Backspace, Modifiers::NONE) | (Char('h'), Modifiers::CONTROL) => InputRequest::DeletePrevChar,
+        (Delete, Modifiers::NONE) => InputRequest::DeleteNextChar,
+        (Left, Modifiers::NONE) | (Char('b'), Modifiers::CONTROL) => InputRequest::GoToPrevChar,
+        (Left, Modifiers::CONTROL) | (Char('b'), Modifiers::META) => InputRequest::GoToPrevWord,
+        (Right, Modifiers::NONE) | (Char('f'), Modifiers::CONTROL) => InputRequest::GoToNextChar,
+        (Right, Modifiers::CONTROL) | (Char('f'), Modifiers::META) => InputRequest::GoToNextWord,
+        (Home, Modifiers::NONE) | (Char('a'), Modifiers::CONTROL) => InputRequest::GoToStart,
+        (End, Modifiers::NONE) | (Char('e'), Modifiers::CONTROL) => InputRequest::GoToEnd,
+        (Char('w'), Modifiers::CONTROL) | (Char('d'), Modifiers::META) => InputRequest::DeletePrevWord,
+        (Backspace, Modifiers::META | Modifiers::ALT) => InputRequest::DeletePrevWord,
+        (Delete, Modifiers::CONTROL) => InputRequest::DeleteNextWord,
+        (Char('u'), Modifiers::CONTROL) => InputRequest::DeleteLine,
+        (Char('k'), Modifiers::CONTROL) => InputRequest::DeleteTillEnd,
+        (Char('y'), Modifiers::CONTROL) => InputRequest::Yank,
+        (Char(character), Modifiers::NONE | Modifiers::SHIFT) => InputRequest::InsertChar(character),
         // AltGr arrives as Control and Alt.
-        (Char(character), held) if held == Held::CONTROL | Held::ALT => InputRequest::InsertChar(character),
+        (Char(character), held) if held == Modifiers::CONTROL | Modifiers::ALT => InputRequest::InsertChar(character),
         _ => return None,
     })
 }

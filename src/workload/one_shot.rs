@@ -13,9 +13,8 @@ use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::{Client, Output, RequestResult};
-use kafkarium_command::DisplayRecord;
-use kafkarium_command::values::StartPosition as ReadFrom;
-use kafkarium_command::{Acks, ConsumeOptions, ProduceDraft, ProduceOptions, Reply};
+use kafkarium_command::values::StartPosition;
+use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceDraft, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -244,14 +243,14 @@ fn format_partitions(count: usize) -> String {
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Where a reader begins, at a wall time in milliseconds.
-pub fn start_position(from: ReadFrom, wall_ms: i64) -> StartOffset {
+pub fn start_position(from: StartPosition, wall_ms: i64) -> StartOffset {
     match from {
-        ReadFrom::Earliest => StartOffset::Earliest,
-        ReadFrom::Latest => StartOffset::Latest,
-        ReadFrom::Offset(offset) => StartOffset::Offset(offset),
-        ReadFrom::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
-        ReadFrom::Ago(ago) => StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)),
-        ReadFrom::Timestamp(moment) => StartOffset::Timestamp(moment),
+        StartPosition::Earliest => StartOffset::Earliest,
+        StartPosition::Latest => StartOffset::Latest,
+        StartPosition::Offset(offset) => StartOffset::Offset(offset),
+        StartPosition::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
+        StartPosition::Ago(ago) => StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)),
+        StartPosition::Timestamp(moment) => StartOffset::Timestamp(moment),
     }
 }
 
@@ -408,7 +407,8 @@ pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafka_protocol::messages::{self, find_coordinator_response::Coordinator};
+    use kafka_protocol::messages::find_coordinator_response::Coordinator;
+    use kafka_protocol::messages::{self};
     use kafka_protocol::protocol::StrBytes;
     use kafkarium_client::consumer::ConsumerOptions;
     use kafkarium_command::{Command, ConsumeCommand, ProduceCommand, parse_line};

@@ -3,7 +3,8 @@
 //! `tests/clients/run prometheus` has a real Prometheus read the same and evaluate the alert rules.
 
 use crate::support::{ServerProcess, TIMEOUT, eventually, kafkarium_command};
-use kafkarium_http::{OPENAPI_JSON, metrics::METRICS};
+use kafkarium_http::OPENAPI_JSON;
+use kafkarium_http::metrics::METRICS;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

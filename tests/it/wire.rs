@@ -7,11 +7,12 @@
 use crate::support;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::api::ApiKey;
+use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{self, DecodeError, RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 use kafkarium_protocol::schema::{self, Field, FieldType, Schema};
-use kafkarium_protocol::{batch::Batch, field_tree, records};
+use kafkarium_protocol::{field_tree, records};
 use proptest::prelude::*;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;

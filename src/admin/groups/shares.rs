@@ -6,11 +6,10 @@
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
 use super::{PLACEHOLDER, PartitionOffsets, group_id, topic_metadata};
-use kafka_protocol::messages::alter_share_group_offsets_request as alter;
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
-use kafka_protocol::messages::share_group_describe_response;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
+    alter_share_group_offsets_request as alter, share_group_describe_response,
 };
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::topic_name;

@@ -14,9 +14,8 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 };
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::RequestError;
-use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::topic_name;
+use kafkarium_client::{RequestError, RequestTarget};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;

@@ -23,7 +23,7 @@ use clap::Args;
 use groups::{OffsetSync, OffsetSyncGuard, OffsetsByGroup};
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy;
-use kafkarium_client::copying::{Copier, CopyProgress as Copied, PartitionCopy};
+use kafkarium_client::copying::{Copier, CopyProgress, PartitionCopy};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use kafkarium_command::record_filter::{self, RecordFilter};
@@ -175,7 +175,7 @@ impl CopyArgs {
     fn print_dry_run(
         &self,
         plan: &CopyPlan,
-        progress: &BTreeMap<TopicPartition, (Copied, bool)>,
+        progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
         groups: &OffsetsByGroup,
     ) -> CliResult {
         let mut rows = Vec::new();
@@ -403,7 +403,7 @@ fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
 /// Stores the start offset of each partition, so that a resumed copy starts there too.
 fn store_start_offsets(
     plan: &CopyPlan,
-    progress: &BTreeMap<TopicPartition, (Copied, bool)>,
+    progress: &BTreeMap<TopicPartition, (CopyProgress, bool)>,
     lock: &CopyLock,
     to: &ConnectionArgs,
 ) -> CliResult {

@@ -11,7 +11,7 @@ mod reference;
 mod settings;
 mod terms;
 
-pub use pages::generate_pages as written;
+pub use pages::generate_pages;
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
@@ -80,7 +80,7 @@ impl ManArgs {
     /// Writes the page, or all of them.
     pub fn run(&self) -> CliResult {
         if let Some(folder) = &self.docs {
-            return written(folder)?
+            return generate_pages(folder)?
                 .into_iter()
                 .try_for_each(|(path, text)| std::fs::write(path, text).map_err(CliError::from));
         }

@@ -1,9 +1,7 @@
 //! What a consumer makes of another leader's log.
 
 use super::*;
-use crate::ConsumerError;
-use crate::OutgoingRequest;
-use crate::RequestError;
+use crate::{ConsumerError, OutgoingRequest, RequestError};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };

@@ -2,8 +2,7 @@
 
 use super::out_of_order::OUT_OF_ORDER_MAX;
 use super::*;
-use crate::OutgoingRequest;
-use crate::RequestError;
+use crate::{OutgoingRequest, RequestError};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };

@@ -14,11 +14,9 @@ mod responses;
 use crate::consumer::ConsumerRecord;
 use crate::metadata::{MetadataCache, TopicPartition, topic_name};
 use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
-use kafka_protocol::messages::share_acknowledge_request as acknowledge;
-use kafka_protocol::messages::share_fetch_request as fetch;
 use kafka_protocol::messages::{
     FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
-    ShareGroupHeartbeatResponse,
+    ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge, share_fetch_request as fetch,
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};

@@ -6,8 +6,7 @@
 //!
 //! Not here: the resulting view (`observation`).
 
-use super::poller::INITIAL_POLL_BROKERS_MAX;
-use super::poller::Poller;
+use super::poller::{INITIAL_POLL_BROKERS_MAX, Poller};
 use super::remote_state::{BROKER_EPOCH, RemoteState};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -17,7 +16,7 @@ use kafkarium_engine::observe::{
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClockReading, HostNote, Observer};
-use kafkarium_observer::view::{BrokerState, ClockMode, EventKind as Shown};
+use kafkarium_observer::view::{BrokerState, ClockMode, EventKind as TimelineKind};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -76,7 +75,7 @@ impl ObserverFeed {
         self.report_controller(&poller.remote, observer, now_ms);
         for text in std::mem::take(&mut poller.remote.config_changes) {
             observer.record_host_event(HostNote {
-                kind: Shown::ConfigChanged,
+                kind: TimelineKind::ConfigChanged,
                 text,
                 broker: None,
                 cause: None,

@@ -262,6 +262,7 @@ impl AttachedCluster {
 mod tests {
     use super::*;
     use kafkarium_admin::Transport;
+    use kafkarium_client::RequestError;
     use kafkarium_client::RequestTarget;
     use kafkarium_command::parse_line;
     use kafkarium_protocol::codec::{Request, Response};

@@ -71,14 +71,14 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
 mod tests {
     use super::*;
     use crate::options::AdvertisedListener;
-    use kafka_protocol::messages::BrokerId as WireBroker;
     use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
     use kafka_protocol::messages::describe_quorum_response::{Listener, Node};
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
     use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
     use kafka_protocol::messages::produce_response::NodeEndpoint as ProducedEndpoint;
     use kafka_protocol::messages::{
-        DescribeClusterResponse, DescribeQuorumResponse, FindCoordinatorResponse, MetadataResponse, ProduceResponse,
+        BrokerId as WireBroker, DescribeClusterResponse, DescribeQuorumResponse, FindCoordinatorResponse,
+        MetadataResponse, ProduceResponse,
     };
     use kafkarium_protocol::error::ErrorCode;
     use kafkarium_protocol::fetch::{FetchReply, NodeEndpoint};

@@ -324,7 +324,7 @@ impl BrokerThread {
                     self.in_flight.remove(&token);
                 }
                 self.blocked.retain(|pending| pending.connection != id);
-                self.tally.closed(id);
+                self.tally.on_connection_closed(id);
                 self.step(None, Input::ConnectionClosed(id));
             }
             MailboxItem::Peer { from, message } => {

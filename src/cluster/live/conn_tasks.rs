@@ -315,8 +315,7 @@ mod tests {
     use kafka_protocol::messages::ElectLeadersResponse;
     use kafkarium_engine::io::RequestToken;
     use kafkarium_protocol::codec::{RequestHeader, Response};
-    use kafkarium_protocol::ids::BrokerId;
-    use kafkarium_protocol::ids::ConnectionId;
+    use kafkarium_protocol::ids::{BrokerId, ConnectionId};
     use std::io::{Read, Write};
     use std::net::TcpListener;
     use tokio::net::TcpStream;

@@ -115,16 +115,25 @@ impl Ord for DelayedItem {
 /// their order.
 fn is_urgent(item: &MailboxItem) -> bool {
     use PeerBody::{Request, Response};
-    use PeerRequest as Asked;
-    use PeerResponse as Told;
+    use PeerRequest;
+    use PeerResponse;
     match item {
         MailboxItem::Store(StoreEvent::Persisted { .. }) => true,
         MailboxItem::Peer { message, .. } => matches!(
             message.body,
-            Request(Asked::Vote(_) | Asked::BeginQuorumEpoch(_) | Asked::EndQuorumEpoch(_) | Asked::QuorumFetch(_))
-                | Request(Asked::FetchSnapshot(_) | Asked::BrokerHeartbeat(_))
-                | Response(Told::Vote(_) | Told::BeginQuorumEpoch(_) | Told::EndQuorumEpoch(_) | Told::QuorumFetch(_))
-                | Response(Told::FetchSnapshot(_) | Told::BrokerHeartbeat(_))
+            Request(
+                PeerRequest::Vote(_)
+                    | PeerRequest::BeginQuorumEpoch(_)
+                    | PeerRequest::EndQuorumEpoch(_)
+                    | PeerRequest::QuorumFetch(_)
+            ) | Request(PeerRequest::FetchSnapshot(_) | PeerRequest::BrokerHeartbeat(_))
+                | Response(
+                    PeerResponse::Vote(_)
+                        | PeerResponse::BeginQuorumEpoch(_)
+                        | PeerResponse::EndQuorumEpoch(_)
+                        | PeerResponse::QuorumFetch(_)
+                )
+                | Response(PeerResponse::FetchSnapshot(_) | PeerResponse::BrokerHeartbeat(_))
         ),
         _ => false,
     }

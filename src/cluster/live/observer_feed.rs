@@ -13,7 +13,7 @@ use crate::live::supervisor::Supervisor;
 use crate::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::LogInfo;
-use kafkarium_engine::observe::{Event, EventKind as Told, SnapshotScope};
+use kafkarium_engine::observe::{Event, EventKind as BrokerEventKind, SnapshotScope};
 use kafkarium_observer::client_counters::ConnectionReport;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::observation::file::Recording;
@@ -22,8 +22,7 @@ use kafkarium_observer::observation::{ClockReading, DiskUsage, HostNote, Observe
 use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, EventKind, ViewRequest};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::EventId;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -108,8 +107,9 @@ impl LiveObserver {
 
     /// Whether a fact is about a topic that the observer does not know.
     fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
-        let ClusterEventKind::Broker(Told::LeaderElected { partition, .. } | Told::IsrChanged { partition, .. }) =
-            &event.kind
+        let ClusterEventKind::Broker(
+            BrokerEventKind::LeaderElected { partition, .. } | BrokerEventKind::IsrChanged { partition, .. },
+        ) = &event.kind
         else {
             return false;
         };

@@ -14,9 +14,8 @@ use ring::rand::{SecureRandom, SystemRandom};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime};
 use rustls::{CertificateError, RootCertStore};
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
 /// A certificate is valid from this long before its creation: clients' clocks may be slow.
 const BACKDATE_HOURS: i64 = 24;

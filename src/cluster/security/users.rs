@@ -17,10 +17,9 @@ use kafkarium_net::scram_users;
 use kafkarium_protocol::error::ErrorCode;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::collections::BTreeMap;
-use std::fs;
-use std::io;
 use std::num::NonZeroU32;
 use std::path::Path;
+use std::{fs, io};
 
 /// The users, and what they may do.
 pub const USERS: [(&str, &str); 3] = [

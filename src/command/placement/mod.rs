@@ -10,8 +10,7 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-pub use plan::format_bytes;
-pub use plan::{PartitionMove, ReassignmentPlan, reassign_options};
+pub use plan::{PartitionMove, ReassignmentPlan, format_bytes, reassign_options};
 
 use crate::values::pluralize;
 use crate::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};

@@ -21,7 +21,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
-use kafkarium_protocol::peer::AddPartitionsToTxnRequest as Wanted;
+use kafkarium_protocol::peer::AddPartitionsToTxnRequest as WireRequest;
 use kafkarium_protocol::topic_names::is_internal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,8 +38,8 @@ impl TransactionApi for AddPartitionsToTxnRequest {
         &RequestContext { token, ref header, .. }: &RequestContext,
         request: &Self,
     ) {
-        let requested: Vec<Wanted> = if header.version < BROKERS_FROM {
-            vec![Wanted {
+        let requested: Vec<WireRequest> = if header.version < BROKERS_FROM {
+            vec![WireRequest {
                 transactional_id: Arc::from(request.v3_and_below_transactional_id.as_str()),
                 producer_id: request.v3_and_below_producer_id.0,
                 producer_epoch: request.v3_and_below_producer_epoch,
@@ -49,7 +49,7 @@ impl TransactionApi for AddPartitionsToTxnRequest {
         } else {
             let one =
                 |transaction: &kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction| {
-                    Wanted {
+                    WireRequest {
                         transactional_id: Arc::from(transaction.transactional_id.as_str()),
                         producer_id: transaction.producer_id.0,
                         producer_epoch: transaction.producer_epoch,
@@ -74,7 +74,7 @@ fn flatten_partitions(topics: &[AddPartitionsToTxnTopic]) -> Vec<TopicPartition>
 
 impl Broker {
     /// Adds partitions for a leader, or verifies them.
-    pub(crate) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddRequester, requested: Wanted) {
+    pub(crate) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddRequester, requested: WireRequest) {
         self.with_txns(cx, |txns, cx, context| add_all(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested]));
     }
 }
@@ -85,9 +85,9 @@ fn add_all(
     context: &mut CoordinatorContext,
     origin: AddRequester,
     client_version: i16,
-    requested: &[Wanted],
+    requested: &[WireRequest],
 ) {
-    let empty_result = |requested: &Wanted| AddPartitionsResult {
+    let empty_result = |requested: &WireRequest| AddPartitionsResult {
         id: Arc::clone(&requested.transactional_id),
         results: requested.partitions.iter().map(|name| (name.clone(), ErrorCode::None)).collect(),
     };
@@ -110,7 +110,12 @@ fn add_all(
 }
 
 /// Notes missing partitions, and those of internal topics, which clients may not add: then none of the transaction's are added.
-fn record_errors(image: &MetadataImage, requested: &Wanted, is_client: bool, added: &mut AddPartitionsResult) -> bool {
+fn record_errors(
+    image: &MetadataImage,
+    requested: &WireRequest,
+    is_client: bool,
+    added: &mut AddPartitionsResult,
+) -> bool {
     let error_of = |(topic, number): &TopicPartition| {
         let id = image.topic_ids.get(&**topic).copied();
         match id.and_then(|id| image.partition(PartitionId::new(id, *number))) {
@@ -130,7 +135,7 @@ fn verify_partitions(
     context: &CoordinatorContext,
     request: u64,
     index: usize,
-    requested: &Wanted,
+    requested: &WireRequest,
 ) {
     let producer = (requested.producer_id, requested.producer_epoch);
     let check = |txns: &mut TransactionCoordinators, partition: &TopicPartition| {
@@ -151,7 +156,7 @@ fn add_to_transaction(
     context: &mut CoordinatorContext,
     (request, index): (u64, usize),
     client_version: i16,
-    requested: &Wanted,
+    requested: &WireRequest,
 ) -> Result<(), ErrorCode> {
     if requested.transactional_id.is_empty() {
         return Err(ErrorCode::InvalidRequest);

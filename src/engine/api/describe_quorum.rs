@@ -6,7 +6,7 @@ use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::quorum::Quorum;
 use crate::time::{Instant, WallTime};
-use kafka_protocol::messages::describe_quorum_request::TopicData as AskedTopic;
+use kafka_protocol::messages::describe_quorum_request::TopicData as RequestedTopic;
 use kafka_protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, DescribeQuorumRequest, DescribeQuorumResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -22,8 +22,9 @@ const DIRECTORIES_FROM: i16 = 2;
 /// Responds with the leader's state of the quorum.
 impl QuorumApi for DescribeQuorumRequest {
     fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response {
-        let is_log = |topic: &AskedTopic, number: i32| topic.topic_name.0.as_str() == TOPIC && number == 0;
-        let is_described = |topic: &AskedTopic| topic.partitions.iter().any(|one| is_log(topic, one.partition_index));
+        let is_log = |topic: &RequestedTopic, number: i32| topic.topic_name.0.as_str() == TOPIC && number == 0;
+        let is_described =
+            |topic: &RequestedTopic| topic.partitions.iter().any(|one| is_log(topic, one.partition_index));
         let includes_nodes = version >= DIRECTORIES_FROM && request.topics.iter().any(is_described);
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {

@@ -94,8 +94,7 @@ mod tests {
     use super::*;
     use kafka_protocol::messages::UpdateFeaturesRequest;
     use kafkarium_protocol::api::ApiKey;
-    use kafkarium_protocol::codec::AdminRequest;
-    use kafkarium_protocol::codec::RequestHeader;
+    use kafkarium_protocol::codec::{AdminRequest, RequestHeader};
 
     #[test]
     fn a_rejected_request_is_retried_after_a_backoff() {

@@ -2,7 +2,7 @@
 //! client metrics.
 
 use crate::api::{ImageApi, MetadataView};
-use crate::controller::record::ConfigResource as Owner;
+use crate::controller::record::ConfigResource as ImageResource;
 use crate::telemetry::subscriptions;
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
 use kafka_protocol::messages::{ListConfigResourcesRequest, ListConfigResourcesResponse};
@@ -40,7 +40,7 @@ impl ImageApi for ListConfigResourcesRequest {
                     resources.extend(image.brokers.keys().map(|id| resource(kind, id.to_string())));
                 }
                 GROUP => resources.extend(image.configs.keys().filter_map(|owner| match owner {
-                    Owner::Group(name) => Some(resource(kind, name.clone())),
+                    ImageResource::Group(name) => Some(resource(kind, name.clone())),
                     _ => None,
                 })),
                 CLIENT_METRICS => {

@@ -12,9 +12,10 @@ use crate::group::GroupCoordinators;
 use crate::io::Ctx;
 use crate::share::state_client::{GroupToDescribe, RequestAndResponse, ShareOperation, ShareOperationKind};
 use kafka_protocol::messages as m;
-use kafka_protocol::messages::alter_share_group_offsets_response as altered;
-use kafka_protocol::messages::delete_share_group_offsets_response as deleted;
-use kafka_protocol::messages::describe_share_group_offsets_response as described;
+use kafka_protocol::messages::{
+    alter_share_group_offsets_response as altered, delete_share_group_offsets_response as deleted,
+    describe_share_group_offsets_response as described,
+};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};

@@ -8,10 +8,9 @@
 
 use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
 use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigSynonym};
-use crate::controller::config_table;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::ConfigResource;
-use crate::controller::static_config;
+use crate::controller::{config_table, static_config};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 

@@ -11,7 +11,9 @@ use crate::controller::record::MetadataRecord;
 use crate::quota::image::QuotaImage;
 use crate::quota::limit::{QuotaEntity, QuotaKey, QuotaLimit};
 use core::net::IpAddr;
-use kafka_protocol::messages::alter_client_quotas_request::{EntityData as AskedPart, EntryData as Asked, OpData};
+use kafka_protocol::messages::alter_client_quotas_request::{
+    EntityData as RequestedEntity, EntryData as RequestedEntry, OpData,
+};
 use kafka_protocol::messages::alter_client_quotas_response::{EntityData, EntryData};
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -49,11 +51,11 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err((ErrorCode::InvalidRequest, message.into()))
 }
 
-fn build_response<'a>(results: impl Iterator<Item = (&'a Asked, Result<(), ApiError>)>) -> Response {
-    let to_wire = |part: &AskedPart| {
+fn build_response<'a>(results: impl Iterator<Item = (&'a RequestedEntry, Result<(), ApiError>)>) -> Response {
+    let to_wire = |part: &RequestedEntity| {
         EntityData::default().with_entity_type(part.entity_type.clone()).with_entity_name(part.entity_name.clone())
     };
-    let entry = |(entry, result): (&Asked, Result<(), ApiError>)| {
+    let entry = |(entry, result): (&RequestedEntry, Result<(), ApiError>)| {
         let (error, message) = match result {
             Ok(()) => (ErrorCode::None, None),
             Err((error, message)) => (error, Some(StrBytes::from_string(message))),
@@ -64,7 +66,7 @@ fn build_response<'a>(results: impl Iterator<Item = (&'a Asked, Result<(), ApiEr
     AlterClientQuotasResponse::default().with_entries(results.map(entry).collect()).into()
 }
 
-fn parse_entity(entry: &Asked) -> Result<QuotaEntity, ApiError> {
+fn parse_entity(entry: &RequestedEntry) -> Result<QuotaEntity, ApiError> {
     let mut entity = QuotaEntity::default();
     for part in &entry.entity {
         let kind = part.entity_type.as_str();
@@ -142,19 +144,19 @@ mod tests {
     use kafkarium_protocol::messages::text;
 
     /// An entry for an entity, as `user=app,client-id=*`, with quotas; one without a value is removed.
-    fn entry(entity: &str, ops: &[(&str, Option<f64>)]) -> Asked {
+    fn entry(entity: &str, ops: &[(&str, Option<f64>)]) -> RequestedEntry {
         let part = |part: &str| {
             let (kind, name) = part.split_once('=').expect("a kind and a name");
-            AskedPart::default().with_entity_type(text(kind)).with_entity_name((name != "*").then(|| text(name)))
+            RequestedEntity::default().with_entity_type(text(kind)).with_entity_name((name != "*").then(|| text(name)))
         };
         let op = |(key, value): &(&str, Option<f64>)| {
             OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none())
         };
         let parts = entity.split(',').filter(|part| !part.is_empty()).map(part).collect();
-        Asked::default().with_entity(parts).with_ops(ops.iter().map(op).collect())
+        RequestedEntry::default().with_entity(parts).with_ops(ops.iter().map(op).collect())
     }
 
-    fn alter(cluster: &mut ControllerHarness, entries: Vec<Asked>) -> Vec<ErrorCode> {
+    fn alter(cluster: &mut ControllerHarness, entries: Vec<RequestedEntry>) -> Vec<ErrorCode> {
         let request = AlterClientQuotasRequest::default().with_entries(entries);
         let Response::AlterClientQuotas(response) = cluster.admin_request(ApiKey::AlterClientQuotas, &request) else {
             panic!("another API's")

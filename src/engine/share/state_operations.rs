@@ -7,8 +7,7 @@
 //! Also work that needs responses of several share coordinators: states that a group coordinator creates or deletes,
 //! and requests of clients about them.
 
-use crate::api::share_group_offsets;
-use crate::api::share_group_state;
+use crate::api::{share_group_offsets, share_group_state};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;

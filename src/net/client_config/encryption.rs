@@ -9,7 +9,8 @@
 
 use aes::{Aes128, Aes192, Aes256};
 use cbc::Decryptor;
-use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit, block_padding::Pkcs7};
+use cbc::cipher::block_padding::Pkcs7;
+use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit};
 use des::{Des, TdesEde2, TdesEde3};
 use md5::{Digest, Md5};
 use pkcs8::der::{self, AnyRef, Decode};

@@ -1,9 +1,8 @@
 //! The login of a client configuration: Java's `sasl.jaas.config`, or the settings of librdkafka, which `clusters.toml`
 //! uses too.
 
-use super::ClientProperties;
 use super::jaas::{self, JaasConfig};
-use super::unsecured;
+use super::{ClientProperties, unsecured};
 use crate::account::{CredentialSource, SaslAccount};
 use crate::address::Address;
 use crate::token::{TokenEndpoint, TokenProvider, TokenSource};

@@ -9,7 +9,8 @@
 //! Not here: other types of stores (`keystores.rs`), and ciphers (`encryption.rs`).
 
 use super::encryption::{KeyStoreError, Password, check_iterations, decrypt, decrypt_key};
-use hmac::digest::{Digest, FixedOutputReset, block_api::BlockSizeUser};
+use hmac::digest::block_api::BlockSizeUser;
+use hmac::digest::{Digest, FixedOutputReset};
 use hmac::{KeyInit, Mac, SimpleHmac};
 use kafkarium_engine::panics;
 use p12_keystore::{Pkcs12Archive, PrivateKeyBag};

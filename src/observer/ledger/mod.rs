@@ -13,7 +13,7 @@
 pub mod position_tracker;
 mod range_set;
 
-use crate::view::LedgerView as Counts;
+use crate::view::LedgerView;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Acks;
 use range_set::RangeSet;
@@ -70,7 +70,7 @@ pub struct RecordLoss {
 /// The counts of the ledger, and the losses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LedgerReport {
-    pub counts: Counts,
+    pub counts: LedgerView,
     /// The lost records, if there are any.
     pub lost: Option<RecordLoss>,
 }
@@ -80,7 +80,7 @@ impl LedgerReport {
     #[must_use]
     pub fn merge(self, other: LedgerReport) -> LedgerReport {
         let (one, two) = (self.counts, other.counts);
-        let counts = Counts {
+        let counts = LedgerView {
             acked: one.acked + two.acked,
             readable: one.readable + two.readable,
             lost: one.lost + two.lost,
@@ -117,7 +117,7 @@ struct TrackedPartition {
 /// reordered ones.
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
-    counts: Counts,
+    counts: LedgerView,
     loads: BTreeMap<LoadId, LoadState>,
     partitions: BTreeMap<TopicPartition, TrackedPartition>,
     /// Acknowledged and lost, with partition and offset.
@@ -298,7 +298,7 @@ impl Ledger {
     }
 
     /// The counts alone.
-    pub fn counts(&self) -> Counts {
+    pub fn counts(&self) -> LedgerView {
         self.counts
     }
 
@@ -477,7 +477,7 @@ mod tests {
         let mut ledger = acked(3, Acks::None);
         ledger.on_read(&partition(), 0, None);
         ledger.on_read(&partition(), 1, Some(RecordTag { load: LoadId(8), number: 1 }));
-        assert_eq!(ledger.report(), LedgerReport { counts: Counts::default(), lost: None });
+        assert_eq!(ledger.report(), LedgerReport { counts: LedgerView::default(), lost: None });
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::partition::{Liveness, ObservedPartition, liveness_of};
 use crate::view::{BrokerState, FaultKind, PredictedEffect, Severity};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::placement::{ClusterLayout, PartitionPlacement, PlacementGoal, ReassignmentPlan};
-use kafkarium_command::values::{LinkSpec, PartitionArg as Named, duration_argument, join_ids};
+use kafkarium_command::values::{LinkSpec, PartitionArg, duration_argument, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, CredentialCommand, DiskCommand, ElectCommand,
     GroupCommand, LinkCommand, ReassignCommand, TopicCommand, TransactionCommand, UserCommand, resolve_selector,
@@ -598,7 +598,7 @@ impl Observer {
         }
     }
 
-    fn predict_unclean_election(&self, named: &[Named]) -> Option<PredictedEffect> {
+    fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedEffect> {
         let mut lost = Vec::new();
         for name in named {
             let Some(partition) = self.find_partition(name) else {
@@ -638,7 +638,7 @@ impl Observer {
         }
     }
 
-    fn predict_preferred_election(&self, named: &[Named]) -> Option<PredictedEffect> {
+    fn predict_preferred_election(&self, named: &[PartitionArg]) -> Option<PredictedEffect> {
         let is_named = |partition: &ObservedPartition| {
             named.is_empty() || named.iter().any(|name| partition.name.to_string() == name.to_string())
         };
@@ -663,7 +663,10 @@ impl Observer {
             let leader = partition.leader(&self.liveness);
             let size = leader.and_then(|leader| partition.report_of(leader));
             PartitionPlacement {
-                partition: Named { topic: partition.name.topic.to_string(), partition: partition.name.partition },
+                partition: PartitionArg {
+                    topic: partition.name.topic.to_string(),
+                    partition: partition.name.partition,
+                },
                 replicas: state.replicas.iter().filter(stays).copied().collect(),
                 in_sync: state.isr.iter().filter(stays).copied().collect(),
                 leader,
@@ -698,7 +701,7 @@ impl Observer {
         predict(severity, plan.summary().join(" "))
     }
 
-    fn predict_reassignment(&self, named: &[Named], to: &[BrokerId]) -> Option<PredictedEffect> {
+    fn predict_reassignment(&self, named: &[PartitionArg], to: &[BrokerId]) -> Option<PredictedEffect> {
         if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id)) {
             return predict(Severity::Refused, format!("There is no broker {unknown}."));
         }

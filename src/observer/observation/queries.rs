@@ -7,7 +7,7 @@
 
 use super::Observer;
 use super::attached::GroupLag;
-use super::partition::ObservedPartition as Known;
+use super::partition::ObservedPartition;
 use crate::partition_name::is_internal;
 use crate::view::{BrokerState, GroupState, PartitionName, PartitionSeverity, PartitionView, TopicSummary};
 use kafkarium_command::predicate::{
@@ -69,7 +69,7 @@ impl Observer {
         }
     }
 
-    pub(super) fn find_partition(&self, partition: &PartitionArg) -> Option<&Known> {
+    pub(super) fn find_partition(&self, partition: &PartitionArg) -> Option<&ObservedPartition> {
         self.partitions.by_name(&partition.topic, partition.partition)
     }
 

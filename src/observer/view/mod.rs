@@ -32,11 +32,10 @@ pub use clock::{ClockMode, ClockReading, SimulationInfo, wall_at};
 pub use faults::{
     CommandImpact, FaultsRequest, FaultsView, ImpactKind, ImpactPoint, LinkReplication, LinkTraffic, LinkView,
 };
-pub use groups::STUCK_AFTER_MS;
 pub use groups::{
     BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartition, GroupRebalance, GroupRow, GroupState, GroupsRequest,
-    GroupsView, OTHER_KINDS, OpenTransaction, RebalanceEffect, SharePartitionView, StuckGroup, TransactionRow,
-    with_short_ids,
+    GroupsView, OTHER_KINDS, OpenTransaction, RebalanceEffect, STUCK_AFTER_MS, SharePartitionView, StuckGroup,
+    TransactionRow, with_short_ids,
 };
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};

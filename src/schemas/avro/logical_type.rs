@@ -5,9 +5,8 @@
 
 use super::super::json::Json;
 use super::AvroType;
-use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time};
-use jiff::{SignedDuration, Unit};
+use jiff::{SignedDuration, Timestamp, Unit};
 use num_bigint::{BigInt, Sign};
 
 /// The longest decimal that is written in digits, in bytes: the cost grows with its square.

@@ -61,7 +61,7 @@ fn select_headline(view: &ClusterView) -> Headline {
         .or_else(|| with_subject(under_replicated(view), worst_partition(view, PartitionSeverity::MissingCopy)))
         .or_else(|| empty_cluster(view))
         // In reverse order: the view of a lesson also has messages, and their headline comes last.
-        .or_else(|| Screen::ALL.into_iter().rev().find_map(|screen| (screen.parts().headline)(view)))
+        .or_else(|| Screen::ALL.into_iter().rev().find_map(|screen| (screen.spec().headline)(view)))
         .unwrap_or_else(|| cluster::healthy_headline(view))
 }
 

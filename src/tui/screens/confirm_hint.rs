@@ -1,10 +1,9 @@
 //! The hint row while a key waits for its second press.
 
-use crate::keymap;
 use crate::model::PendingConfirm;
-use crate::overlays;
 use crate::pen::{Pen, styled, truncate_words, width};
 use crate::theme::ColorRole;
+use crate::{keymap, overlays};
 use kafkarium_observer::view::Severity;
 
 /// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller until one returns.  u undoes it`

@@ -121,9 +121,9 @@ macro_rules! screens {
             /// Every screen, in the order of the tabs.
             pub const ALL: [Screen; [$( Screen::$name ),+].len()] = [$( Screen::$name ),+];
 
-            /// The parts of this screen.
-            pub const fn parts(self) -> &'static ScreenSpec {
-                match self { $( Screen::$name => &$folder::PARTS, )+ }
+            /// The functions and tables of this screen.
+            pub const fn spec(self) -> &'static ScreenSpec {
+                match self { $( Screen::$name => &$folder::SPEC, )+ }
             }
         }
     };
@@ -155,12 +155,12 @@ screens! {
 
 impl Screen {
     pub fn name(self) -> &'static str {
-        self.parts().name
+        self.spec().name
     }
 
     /// The key of its tab.
     pub fn digit(self) -> &'static str {
-        self.parts().tab.keys
+        self.spec().tab.keys
     }
 }
 
@@ -180,10 +180,10 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
     on_move: |_, _| Vec::new(),
     on_click: |_, _, _| None,
     // The wheel moves the selection, at any place.
-    on_wheel: |model, _, wheel| (model.parts().on_move)(model, wheel.to_move()),
+    on_wheel: |model, _, wheel| (model.spec().on_move)(model, wheel.to_move()),
     headline: |_| None,
     draw: |_, _, _, _| {},
-    draw_hints: |pen, model, _, frame| HintRow::begin(pen, frame).draw_keys(pen, &model.parts().keys.hints(model)),
+    draw_hints: |pen, model, _, frame| HintRow::begin(pen, frame).draw_keys(pen, &model.spec().keys.hints(model)),
 };
 
 /// Opens a screen as it was.

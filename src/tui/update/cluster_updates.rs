@@ -4,7 +4,9 @@ use super::{push_toast, show_toast};
 use crate::headline::sentence::HeadlineLevel;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::{Overlay, confirm::OutputDialog, toast::Toast};
+use crate::overlays::Overlay;
+use crate::overlays::confirm::OutputDialog;
+use crate::overlays::toast::Toast;
 use crate::screens::Screen;
 use kafkarium_command::{Command, CommandOutcome, ConsumeCommand, RunLimit};
 use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, EventKind, TimelineEvent};
@@ -14,7 +16,7 @@ use std::sync::Arc;
 pub(super) fn on_view(model: &mut Model, view: Arc<ClusterView>) -> Vec<Cmd> {
     model.view = Arc::clone(&view);
     toast_new_events(model, &view);
-    Screen::ALL.into_iter().flat_map(|screen| (screen.parts().on_view)(model)).collect()
+    Screen::ALL.into_iter().flat_map(|screen| (screen.spec().on_view)(model)).collect()
 }
 
 /// Turns new serious events into messages, with one for many of a kind.

@@ -17,12 +17,9 @@ use super::headline::sentence::HeadlineLevel;
 use super::keymap::{self, KeyBinding, Requirement};
 use super::model::{KeyEcho, Model};
 use super::msg::{Cmd, DialogOutcome, Msg};
-use super::overlays::{
-    self, Overlay, confirm,
-    form::{FormKind, TopicForm},
-    help, palette, tail,
-    toast::Toast,
-};
+use super::overlays::form::{FormKind, TopicForm};
+use super::overlays::toast::Toast;
+use super::overlays::{self, Overlay, confirm, help, palette, tail};
 use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::INPUT_CHARS_MAX;
@@ -130,7 +127,7 @@ fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
 /// The console shows another cluster: selections, records and marks are no longer valid.
 fn on_cluster_change(model: &mut Model) {
     for screen in Screen::ALL {
-        (screen.parts().on_cluster_change)(model);
+        (screen.spec().on_cluster_change)(model);
     }
     model.toasts.clear();
     (model.pending_confirm, model.pending_change) = (None, None);
@@ -160,7 +157,7 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     if let Some(top) = model.overlays.last_mut() {
         return top.on_paste(text).cmds;
     }
-    (model.parts().on_paste)(model, text);
+    (model.spec().on_paste)(model, text);
     Vec::new()
 }
 
@@ -195,7 +192,7 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     let name = keymap::key_name(key);
     if model.frame().is_none() {
         // Nothing is visible, so other keys cannot be intended.
-        let row = name.and_then(|name| keymap::find_binding(model.parts(), &name)).filter(|row| row.ignores_min_size);
+        let row = name.and_then(|name| keymap::find_binding(model.spec(), &name)).filter(|row| row.ignores_min_size);
         return row.map_or_else(Vec::new, |row| run_binding(model, row));
     }
     if let Some(top) = model.overlays.last_mut() {
@@ -208,11 +205,11 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             top.on_key(key, overlays::DialogContext { terminal: model.area, view: &view, theme: &model.theme });
         return apply_outcome(model, outcome);
     }
-    if let Some(cmds) = (model.parts().on_key)(model, key) {
+    if let Some(cmds) = (model.spec().on_key)(model, key) {
         return cmds;
     }
     let Some(name) = name else { return Vec::new() };
-    let meaning = keymap::key_help(model.parts(), &name).filter(|_| model.is_presenting);
+    let meaning = keymap::key_help(model.spec(), &name).filter(|_| model.is_presenting);
     model.echo = meaning.map(|(keys, open_help)| KeyEcho { keys, help: open_help, since_ms: model.now_ms });
     press_key(model, &name)
 }
@@ -226,7 +223,7 @@ fn apply_outcome(model: &mut Model, outcome: DialogOutcome) -> Vec<Cmd> {
 
 /// Runs the action of a key on the open screen. The name is that of the tables.
 pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
-    let (screen, parts) = (model.screen, model.parts());
+    let (screen, parts) = (model.screen, model.spec());
     let cmds = match (keymap::movement(name), keymap::find_binding(parts, name)) {
         (Some(to), _) => (parts.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),

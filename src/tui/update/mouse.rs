@@ -47,7 +47,7 @@ fn on_wheel(model: &mut Model, wheel: Wheel) -> Vec<Cmd> {
         return super::apply_outcome(model, outcome);
     }
     match model.frame() {
-        Some(frame) => (model.parts().on_wheel)(model, frame, wheel),
+        Some(frame) => (model.spec().on_wheel)(model, frame, wheel),
         None => Vec::new(),
     }
 }
@@ -74,7 +74,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
         // The view has moved since the first click of a double click.
         return if is_double { Vec::new() } else { seek_timeline(model, &axis, x) };
     }
-    match (model.parts().on_click)(model, frame, Click { at, is_double }) {
+    match (model.spec().on_click)(model, frame, Click { at, is_double }) {
         Some(cmds) => cmds,
         None if y == frame.headline => press_key(model, "w"),
         None => Vec::new(),

@@ -138,7 +138,7 @@ pub(crate) fn go_live(model: &mut Model) -> Vec<Cmd> {
     if model.view.is_past() {
         return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
     }
-    if was_on_timeline { Vec::new() } else { (model.parts().on_move)(model, ListMove::Last) }
+    if was_on_timeline { Vec::new() } else { (model.spec().on_move)(model, ListMove::Last) }
 }
 
 /// Changes the length of the timeline.

@@ -14,11 +14,12 @@
 
 use super::mark::{self, TimelineLane};
 use super::sparkline;
+use crate::glyphs;
 use crate::keymap::{Requirement, space_hint};
 use crate::layout::{FrameLayout, WidthClass};
 use crate::numbers::{format_event_time, format_round_span, format_span};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};
-use crate::{glyphs, theme::ColorRole};
+use crate::theme::ColorRole;
 use kafkarium_observer::view::{ClockMode, ClusterView, TimelineEvent};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;

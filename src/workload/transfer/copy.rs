@@ -5,12 +5,11 @@
 use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, transfer_producer};
 use crate::to_tail_record;
 use kafkarium_admin::groups::topic_lock::GroupMembership;
-use kafkarium_client::ConsumerError;
-use kafkarium_client::ConsumerErrorKind;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, StartOffset};
 use kafkarium_client::copying::Copier;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::{GroupOffsets, TransactionOutcome, TransactionalProducer};
+use kafkarium_client::{ConsumerError, ConsumerErrorKind};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::ClientDriver;
 use kafkarium_net::config::ConnectionConfig;

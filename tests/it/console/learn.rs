@@ -1,6 +1,7 @@
 //! Lessons in the console: the screen at each size, and a complete lesson played by keys in a pseudo-terminal.
 
-use super::{style_grid, terminal::PtyTerminal};
+use super::style_grid;
+use super::terminal::PtyTerminal;
 use crate::support::on_all_cores;
 use kafkarium_cluster::player::{LessonBackend, interactive_sim};
 use kafkarium_cluster::sim::interactive::InteractiveSim;

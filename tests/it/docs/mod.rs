@@ -39,7 +39,7 @@ fn page_name(page: &Path) -> String {
 
 #[test]
 fn generated_pages_are_fresh() {
-    let pages = manual::written(&root().join("docs")).unwrap_or_else(|failure| panic!("{}", failure.reason));
+    let pages = manual::generate_pages(&root().join("docs")).unwrap_or_else(|failure| panic!("{}", failure.reason));
     let is_stale = |(path, text): &(PathBuf, String)| fs::read_to_string(path).ok().as_ref() != Some(text);
     let stale: Vec<String> = pages.iter().filter(|page| is_stale(page)).map(|(path, _)| page_name(path)).collect();
     assert!(stale.is_empty(), "`cargo run -- man --docs docs` writes them anew: {stale:?}");

@@ -4,10 +4,9 @@
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use kafkarium_engine::group::{OFFSETS_TOPIC, partition_for};
-use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
-use rdkafka::{Offset, TopicPartitionList};
+use rdkafka::{Message, Offset, TopicPartitionList};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

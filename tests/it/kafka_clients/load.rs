@@ -5,10 +5,10 @@
 
 use super::{client_config, read_partition};
 use crate::support::{ServerProcess, TIMEOUT};
-use rdkafka::error::RDKafkaErrorCode;
+use rdkafka::ClientContext;
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ProducerContext};
-use rdkafka::{ClientContext, error::KafkaError};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread::JoinHandle;

@@ -19,12 +19,11 @@ mod timestamps;
 mod transactions;
 
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
-use rdkafka::{Offset, TopicPartitionList};
+use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use std::future::Future;
 use std::time::Duration;
 

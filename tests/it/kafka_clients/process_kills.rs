@@ -1,8 +1,7 @@
 //! SIGKILL of the program under load: acknowledged records are there after a restart.
 
-use super::create_topic;
 use super::load::{Load, PARTITIONS};
-use super::replicas;
+use super::{create_topic, replicas};
 use crate::support::{ServerProcess, env_number};
 
 fn kill_repeatedly(mode: &str, kills: u64) {

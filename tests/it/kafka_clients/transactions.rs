@@ -5,11 +5,10 @@ use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
 use kafkarium_engine::group::{OFFSETS_TOPIC, partition_for};
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
-use rdkafka::Message;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
-use rdkafka::{Offset, TopicPartitionList};
+use rdkafka::{Message, Offset, TopicPartitionList};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -7,8 +7,7 @@ mod large;
 
 use crate::support::TIMEOUT;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::LiveBackend;
-use kafkarium_cluster::live::{ClusterEventKind, ExitReason, HostEvent, LiveCluster};
+use kafkarium_cluster::live::{ClusterEventKind, ExitReason, HostEvent, LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataLocation, Durability};
 use kafkarium_command::values::ByteSize;
 use kafkarium_command::{CommandOutcome, Reply, parse_line};

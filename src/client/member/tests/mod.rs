@@ -3,8 +3,7 @@
 mod reconciling;
 
 use super::*;
-use crate::OutgoingRequest;
-use crate::RequestError;
+use crate::{OutgoingRequest, RequestError};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;

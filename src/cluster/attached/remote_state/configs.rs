@@ -21,7 +21,7 @@ const STATIC_BROKER_CONFIG: i8 = 4;
 const UNKNOWN_NAMES_MAX: usize = 1_000;
 
 /// How many replicas have to be in sync for a write.
-pub(in super::super) const MIN_ISR: &str = "min.insync.replicas";
+pub(crate) const MIN_ISR: &str = "min.insync.replicas";
 
 /// A name that is not in our table, for as long as the program runs.
 fn intern_name(name: &str) -> Option<&'static str> {
@@ -62,7 +62,7 @@ fn topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> 
 
 impl RemoteState {
     /// Takes settings of topics and brokers in.
-    pub(in super::super) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
+    pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
         for result in &response.results {
             let is_topic = result.resource_type == TOPIC_RESOURCE;
             let remedy = match is_topic {

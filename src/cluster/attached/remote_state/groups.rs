@@ -36,7 +36,7 @@ const DEAD: &str = "Dead";
 
 /// Which request describes a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(in super::super) enum GroupKind {
+pub(crate) enum GroupKind {
     /// DescribeGroups.
     Classic,
     /// ConsumerGroupDescribe (KIP-848).
@@ -46,15 +46,15 @@ pub(in super::super) enum GroupKind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in super::super) struct RemoteGroup {
-    pub(in super::super) snapshot: GroupSnapshot,
-    pub(in super::super) kind: GroupKind,
+pub(crate) struct RemoteGroup {
+    pub(crate) snapshot: GroupSnapshot,
+    pub(crate) kind: GroupKind,
     /// When it was described last.
-    pub(in super::super) described_ms: Option<u64>,
+    pub(crate) described_ms: Option<u64>,
     /// ... and when before its newest rebalance.
-    pub(in super::super) before_rebalance_ms: Option<u64>,
+    pub(crate) before_rebalance_ms: Option<u64>,
     /// When its committed offsets were last received.
-    pub(in super::super) offsets_ms: Option<u64>,
+    pub(crate) offsets_ms: Option<u64>,
 }
 
 /// The states of a classic group, and of the newer protocol those that are nearest.
@@ -191,7 +191,7 @@ impl RemoteState {
     }
 
     /// Takes in which groups a broker coordinates.
-    pub(in super::super) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
+    pub(crate) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
         if !self.check_right(DataKind::Groups, response.error_code, describe_cluster_right, REMEDY) {
             return;
         }
@@ -234,12 +234,7 @@ impl RemoteState {
     }
 
     /// Takes in descriptions of classic groups.
-    pub(in super::super) fn on_describe_groups(
-        &mut self,
-        now_ms: u64,
-        broker: BrokerId,
-        response: &DescribeGroupsResponse,
-    ) {
+    pub(crate) fn on_describe_groups(&mut self, now_ms: u64, broker: BrokerId, response: &DescribeGroupsResponse) {
         for reported in &response.groups {
             let name = reported.group_id.0.as_str();
             let is_missing = ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
@@ -268,7 +263,7 @@ impl RemoteState {
     }
 
     /// Takes in descriptions of groups of the newer protocol.
-    pub(in super::super) fn on_describe_consumer_groups(
+    pub(crate) fn on_describe_consumer_groups(
         &mut self,
         now_ms: u64,
         broker: BrokerId,
@@ -298,7 +293,7 @@ impl RemoteState {
     }
 
     /// Takes in generations of classic groups, which only members receive.
-    pub(in super::super) fn set_generations(&mut self, reported: &BTreeMap<String, i32>) {
+    pub(crate) fn set_generations(&mut self, reported: &BTreeMap<String, i32>) {
         for (broker, groups) in &mut self.groups {
             for (name, group) in groups.iter_mut().filter(|(_, group)| group.snapshot.consumer.is_none()) {
                 let generation = reported.get(&**name).copied().unwrap_or(UNKNOWN_GENERATION);
@@ -333,7 +328,7 @@ impl RemoteState {
     }
 
     /// Stores committed offsets. Clusters before 3.0 return one group without its name: `requested` has it.
-    pub(in super::super) fn on_offset_fetch(
+    pub(crate) fn on_offset_fetch(
         &mut self,
         now_ms: u64,
         broker: BrokerId,
@@ -389,12 +384,12 @@ impl RemoteState {
     }
 
     /// The coordinator of a group, once it is known.
-    pub(in super::super) fn coordinator(&self, name: &str) -> Option<BrokerId> {
+    pub(crate) fn coordinator(&self, name: &str) -> Option<BrokerId> {
         self.groups.iter().find(|(_, groups)| groups.contains_key(name)).map(|(broker, _)| *broker)
     }
 
     /// A group of any coordinator.
-    pub(in super::super) fn group(&self, name: &str) -> Option<&RemoteGroup> {
+    pub(crate) fn group(&self, name: &str) -> Option<&RemoteGroup> {
         self.groups.values().find_map(|groups| groups.get(name))
     }
 }

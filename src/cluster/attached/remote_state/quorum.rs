@@ -18,24 +18,24 @@ const FAILURES_MAX: u32 = 2;
 
 /// A member's position in the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in super::super) struct QuorumMember {
+pub(crate) struct QuorumMember {
     is_voter: bool,
     log_end: i64,
     /// When it fetched last.
     fetched_ms: Option<u64>,
     /// How long it has not taken part, in milliseconds.
-    pub(in super::super) absent_ms: Option<u64>,
+    pub(crate) absent_ms: Option<u64>,
 }
 
 /// The metadata quorum of an attached cluster, from its last DescribeQuorum response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in super::super) struct RemoteQuorum {
+pub(crate) struct RemoteQuorum {
     /// The leader, which is the active controller; `None`: there is none.
-    pub(in super::super) leader: Option<BrokerId>,
-    pub(in super::super) epoch: i32,
+    pub(crate) leader: Option<BrokerId>,
+    pub(crate) epoch: i32,
     high_watermark: i64,
     /// Voters and observers.
-    pub(in super::super) members: BTreeMap<BrokerId, QuorumMember>,
+    pub(crate) members: BTreeMap<BrokerId, QuorumMember>,
 }
 
 /// A quorum of which nothing is known.
@@ -65,12 +65,7 @@ fn unknown_quorum() -> QuorumSnapshot {
 
 impl RemoteState {
     /// Takes in the quorum, received at `now_ms` (`wall_ms` on the wall clock).
-    pub(in super::super) fn on_describe_quorum(
-        &mut self,
-        now_ms: u64,
-        wall_ms: i64,
-        response: &DescribeQuorumResponse,
-    ) {
+    pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let remedy = "Describe on the cluster shows it";
         if !self.check_right(DataKind::Quorum, response.error_code, describe_cluster_right, remedy) {
             if !self.unavailable.contains_key(&DataKind::Quorum) {
@@ -115,7 +110,7 @@ impl RemoteState {
     }
 
     /// Counts a broker that answers, but cannot describe it.
-    pub(in super::super) fn on_quorum_failure(&mut self) {
+    pub(crate) fn on_quorum_failure(&mut self) {
         self.quorum_failures += 1;
         if let Some(quorum) = self.quorum.as_mut().filter(|_| self.quorum_failures >= FAILURES_MAX) {
             quorum.leader = None;
@@ -125,12 +120,12 @@ impl RemoteState {
     }
 
     /// How many requests for the quorum failed in a row.
-    pub(in super::super) fn quorum_failures(&self) -> usize {
+    pub(crate) fn quorum_failures(&self) -> usize {
         self.quorum_failures as usize
     }
 
     /// A broker's place in the quorum, in the form of its own snapshot.
-    pub(in super::super) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumSnapshot {
+    pub(crate) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumSnapshot {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
             let is_controller = self.controller == Some(broker) && self.unavailable.contains_key(&DataKind::Quorum);

@@ -41,7 +41,7 @@ pub(super) fn producer_detail(reported: &ProducerState) -> ProducerDetail {
 
 impl RemoteState {
     /// Takes in the transactional ids that a broker coordinates.
-    pub(in super::super) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
+    pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
         if !self.check_error(
             DataKind::Transactions,
             response.error_code,
@@ -79,11 +79,7 @@ impl RemoteState {
         self.transactions.insert(broker, reported);
     }
 
-    pub(in super::super) fn on_describe_transactions(
-        &mut self,
-        broker: BrokerId,
-        response: &DescribeTransactionsResponse,
-    ) {
+    pub(crate) fn on_describe_transactions(&mut self, broker: BrokerId, response: &DescribeTransactionsResponse) {
         for reported in &response.transaction_states {
             if !self.check_error(
                 DataKind::Transactions,

@@ -8,14 +8,13 @@
 
 use super::processor::TransactionalProcessor;
 use super::{ClientContext, SimClientId};
-use kafkarium_client::Client;
-use kafkarium_client::ConsumerErrorKind;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetReset};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::Assignor;
 use kafkarium_client::member::{MemberEvent, MemberOptions, MemberProtocol};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TransactionOptions;
+use kafkarium_client::{Client, ConsumerErrorKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::error::ErrorCode;

@@ -8,8 +8,7 @@
 //!
 //! Not here: the simulated disk (`disk/damage/mod.rs`), and incomplete writes after a power loss (`faults/disks`).
 
-use crate::sim::faults::{FaultPlan, SimFault, can_elect_without, is_healthy_except};
-use crate::sim::faults::{SimDiskFault, links};
+use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault, can_elect_without, is_healthy_except, links};
 use crate::sim::world::disk::DamageKind;
 use crate::sim::world::{PowerState, SimNode, World};
 use kafkarium_engine::prng::Prng;

@@ -6,8 +6,9 @@
 //!
 //! Not here: the simulated disk (`disk`), and the broker's reaction (`world`).
 
-use crate::sim::faults::{FaultPlan, SimFault, corruption, has_complete_replica_without, is_healthy_except};
-use crate::sim::faults::{SimDiskFault, links};
+use crate::sim::faults::{
+    FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except, links,
+};
 use crate::sim::world::disk::DiskFailure;
 use crate::sim::world::{PowerState, World};
 use kafkarium_engine::prng::Prng;

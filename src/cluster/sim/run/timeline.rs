@@ -12,9 +12,8 @@
 //! Not here: the speed. The caller decides how much virtual time passes.
 
 use crate::sim::check::Violation;
-use crate::sim::run::execute;
 use crate::sim::run::observer_feed::SimObserver;
-use crate::sim::run::{self, RunPhase, SimRun};
+use crate::sim::run::{self, RunPhase, SimRun, execute};
 use crate::sim::world::{StepOutcome, World};
 use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
 use kafkarium_engine::panics::caught;

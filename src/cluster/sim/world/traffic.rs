@@ -34,7 +34,7 @@ impl TrafficCounter {
 
     /// A connection was closed.
     pub(super) fn on_closed(&mut self, connection: ConnectionId) {
-        self.tally.closed(connection);
+        self.tally.on_connection_closed(connection);
     }
 }
 

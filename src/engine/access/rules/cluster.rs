@@ -3,10 +3,8 @@
 use super::topics::filter_cluster_operations;
 use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
-use crate::api::AdminApi;
-use crate::api::alter_replica_log_dirs;
-use crate::api::describe_acls;
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
+use crate::api::{AdminApi, alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;

@@ -4,7 +4,7 @@ use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::access::acl::Operation::{Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
-use crate::group::streams::handlers::heartbeat_error_response as streams_refusal;
+use crate::group::streams::handlers::heartbeat_error_response as streams_error_response;
 use crate::group::streams::topics::{check_topic_names, topic_names};
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use kafka_protocol::messages::delete_groups_response::DeletableGroupResult;
@@ -97,7 +97,7 @@ impl AuthorizationRule for StreamsGroupHeartbeatRequest {
         let Some(topology) = &self.topology else { return Authorization::Allowed };
         // Before the rights, as in Kafka: no right makes such a topology valid.
         if let Err(invalid) = check_topic_names(topology) {
-            return Authorization::Denied(streams_refusal(&invalid).into());
+            return Authorization::Denied(streams_error_response(&invalid).into());
         }
         let mut topics = topic_names(topology);
         Authorization::allow_if(

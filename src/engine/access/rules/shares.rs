@@ -4,8 +4,7 @@ use super::{Authorization, AuthorizationRule, Authorizer, remove_denied};
 use crate::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::share_group_state::{ShareStateApi, error_response};
-use crate::api::visible::GROUP_OPERATIONS;
-use crate::api::visible::OPERATIONS_OMITTED;
+use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -173,7 +172,7 @@ impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
     type Response = m::AlterShareGroupOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> Authorization {
-        use m::alter_share_group_offsets_response as told;
+        use m::alter_share_group_offsets_response as wire_response;
         if !rights.allows_group(Read, &self.group_id) {
             let refused = m::AlterShareGroupOffsetsResponse::default().with_error_code(GROUP_AUTH_FAILED);
             return Authorization::Denied(refused.into());
@@ -182,13 +181,13 @@ impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
         Authorization::allow_except(refused, |refused| {
             let topic = |topic: m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic| {
                 let partition = |index| {
-                    told::AlterShareGroupOffsetsResponsePartition::default()
+                    wire_response::AlterShareGroupOffsetsResponsePartition::default()
                         .with_partition_index(index)
                         .with_error_code(TOPIC_AUTH_FAILED)
                 };
                 let partitions =
                     topic.partitions.iter().map(|requested| partition(requested.partition_index)).collect();
-                told::AlterShareGroupOffsetsResponseTopic::default()
+                wire_response::AlterShareGroupOffsetsResponseTopic::default()
                     .with_topic_name(topic.topic_name)
                     .with_partitions(partitions)
             };

@@ -3,7 +3,8 @@
 use super::*;
 use crate::io::{LogStore, StorageOp};
 use crate::observe::{ReplicaRole, TruncationReason};
-use crate::replica::{checkpoint::HighWatermarkCheckpoint, leader};
+use crate::replica::checkpoint::HighWatermarkCheckpoint;
+use crate::replica::leader;
 
 #[test]
 fn a_produce_with_acks_all_waits_until_every_in_sync_replica_has_persisted_it() {

@@ -34,68 +34,68 @@ pub struct DiskUsage {
 
 /// An outage of a broker, and its effects so far.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in super::super) struct BrokerOutage {
-    pub(in super::super) at_ms: u64,
-    pub(in super::super) state: BrokerState,
-    pub(in super::super) elected: u32,
-    pub(in super::super) last_election_ms: u64,
-    pub(in super::super) back_at_ms: Option<u64>,
+pub(crate) struct BrokerOutage {
+    pub(crate) at_ms: u64,
+    pub(crate) state: BrokerState,
+    pub(crate) elected: u32,
+    pub(crate) last_election_ms: u64,
+    pub(crate) back_at_ms: Option<u64>,
     /// The event that began it.
     #[serde(rename = "fact")]
-    pub(in super::super) start_event: Option<EventId>,
+    pub(crate) start_event: Option<EventId>,
     /// A replica was elected since then that may lack acknowledged records.
-    pub(in super::super) was_unclean: bool,
+    pub(crate) was_unclean: bool,
 }
 
 /// The observed state of one broker: the state of its process, its latest snapshot and its rates.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in super::super) struct ObservedBroker {
-    pub(in super::super) id: BrokerId,
-    pub(in super::super) port: u16,
+pub(crate) struct ObservedBroker {
+    pub(crate) id: BrokerId,
+    pub(crate) port: u16,
     /// It is only a controller.
     #[serde(rename = "only_votes")]
-    pub(in super::super) is_controller_only: bool,
+    pub(crate) is_controller_only: bool,
     /// Its state by the host.
-    pub(in super::super) host_state: BrokerState,
+    pub(crate) host_state: BrokerState,
     /// The displayed state, and since when.
-    pub(in super::super) state: BrokerState,
-    pub(in super::super) since_ms: u64,
+    pub(crate) state: BrokerState,
+    pub(crate) since_ms: u64,
     /// The event that led to this state.
     #[serde(rename = "fact")]
-    pub(in super::super) state_event: Option<EventId>,
+    pub(crate) state_event: Option<EventId>,
     was_unfenced: bool,
-    pub(in super::super) fenced_at_ms: Option<u64>,
-    pub(in super::super) fencing: Option<EventId>,
+    pub(crate) fenced_at_ms: Option<u64>,
+    pub(crate) fencing: Option<EventId>,
     /// When the controller will fence it without a further heartbeat, as the controller reported last.
-    pub(in super::super) session_ends_ms: Option<u64>,
+    pub(crate) session_ends_ms: Option<u64>,
     #[serde(rename = "loss")]
-    pub(in super::super) outage: Option<BrokerOutage>,
+    pub(crate) outage: Option<BrokerOutage>,
     /// It came back and has not caught up yet.
-    pub(in super::super) is_back: bool,
+    pub(crate) is_back: bool,
     /// Records that it has truncated since it came back.
     #[serde(rename = "cut")]
-    pub(in super::super) truncated_records: u64,
+    pub(crate) truncated_records: u64,
     #[serde(with = "crate::once::option")]
-    pub(in super::super) quorum: Option<Arc<QuorumSnapshot>>,
+    pub(crate) quorum: Option<Arc<QuorumSnapshot>>,
     broker_epoch: Option<i64>,
     next_wake: Option<NextWake>,
     /// Bytes and records from producers since its start, and bytes to consumers.
     #[serde(rename = "taken")]
-    pub(in super::super) traffic_totals: (u64, u64, u64),
+    pub(crate) traffic_totals: (u64, u64, u64),
     bytes_in: RateMeter,
     bytes_out: RateMeter,
     in_history: SampleRing<u64>,
     out_history: SampleRing<u64>,
-    pub(in super::super) disk: Option<DiskUsage>,
+    pub(crate) disk: Option<DiskUsage>,
     log_bytes: u64,
-    pub(in super::super) chips: Vec<FaultChip>,
+    pub(crate) chips: Vec<FaultChip>,
     /// The time of its last snapshot, in milliseconds.
     #[serde(rename = "seen_at_ms")]
-    pub(in super::super) snapshot_at_ms: u64,
+    pub(crate) snapshot_at_ms: u64,
 }
 
 impl ObservedBroker {
-    pub(in super::super) fn new(id: BrokerId, port: u16, at_ms: u64) -> ObservedBroker {
+    pub(crate) fn new(id: BrokerId, port: u16, at_ms: u64) -> ObservedBroker {
         ObservedBroker {
             id,
             port,
@@ -127,7 +127,7 @@ impl ObservedBroker {
     }
 
     /// The host changed the state of its process, or the process ended by itself.
-    pub(in super::super) fn set_host_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<EventId>) {
+    pub(crate) fn set_host_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<EventId>) {
         let is_outage = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
@@ -162,7 +162,7 @@ impl ObservedBroker {
     }
 
     /// Takes in its snapshot.
-    pub(in super::super) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         let at_ms = snapshot.at.as_millis();
         self.snapshot_at_ms = at_ms;
         self.broker_epoch = snapshot.broker_epoch;
@@ -180,12 +180,12 @@ impl ObservedBroker {
     }
 
     /// Sets the size of all its logs, for hosts that do not report the size of its store.
-    pub(in super::super) fn set_log_bytes(&mut self, bytes: u64) {
+    pub(crate) fn set_log_bytes(&mut self, bytes: u64) {
         self.log_bytes = bytes;
     }
 
     /// Updates its state from the metadata. True if it changed.
-    pub(in super::super) fn update_state(&mut self, at_ms: u64, image: &MetadataImage) -> bool {
+    pub(crate) fn update_state(&mut self, at_ms: u64, image: &MetadataImage) -> bool {
         let registered = image.brokers.get(&self.id).filter(|known| self.broker_epoch == Some(known.broker_epoch));
         let state = match (&self.host_state, registered) {
             (BrokerState::Running, Some(known)) if !known.fenced => {
@@ -217,14 +217,14 @@ impl ObservedBroker {
     }
 
     /// Notes that a partition it led has a new leader elsewhere.
-    pub(in super::super) fn record_leader_change(&mut self, at_ms: u64) {
+    pub(crate) fn record_leader_change(&mut self, at_ms: u64) {
         if let Some(loss) = self.outage.as_mut().filter(|loss| loss.back_at_ms.is_none()) {
             loss.elected += 1;
             loss.last_election_ms = loss.last_election_ms.max(at_ms);
         }
     }
 
-    pub(in super::super) fn liveness(&self) -> Liveness {
+    pub(crate) fn liveness(&self) -> Liveness {
         match &self.state {
             BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => {
                 Liveness::Up { is_back: self.is_back }
@@ -236,7 +236,7 @@ impl ObservedBroker {
     }
 
     /// Its approximate size in memory, without the data that it shares with its earlier state.
-    pub(in super::super) fn unshared_bytes(&self, before: Option<&ObservedBroker>) -> usize {
+    pub(crate) fn unshared_bytes(&self, before: Option<&ObservedBroker>) -> usize {
         let is_shared = |quorum: &&Arc<QuorumSnapshot>| {
             before.and_then(|before| before.quorum.as_ref()).is_some_and(|before| Arc::ptr_eq(before, quorum))
         };
@@ -256,19 +256,19 @@ impl ObservedBroker {
     }
 
     /// Bytes a second in and out.
-    pub(in super::super) fn rates(&self) -> (u64, u64) {
+    pub(crate) fn rates(&self) -> (u64, u64) {
         if self.state.is_responsive() { (self.bytes_in.per_second(), self.bytes_out.per_second()) } else { (0, 0) }
     }
 
     /// Adds a sample to its histories: records a second if bytes are not known.
-    pub(in super::super) fn sample(&mut self, at_ms: u64, records: Option<u64>) {
+    pub(crate) fn sample(&mut self, at_ms: u64, records: Option<u64>) {
         let (bytes_in, bytes_out) = self.rates();
         self.in_history.push(at_ms, records.unwrap_or(bytes_in));
         self.out_history.push(at_ms, bytes_out);
     }
 
     /// When the controller will fence it if nothing changes.
-    pub(in super::super) fn fence_at_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
+    pub(crate) fn fence_at_ms(&self, session_timeout_ms: u64, has_controller: bool) -> Option<u64> {
         let loss = self.outage.as_ref().filter(|loss| loss.back_at_ms.is_none())?;
         let is_silent = !matches!(loss.state, BrokerState::Stopped | BrokerState::Stopping);
         let ends_ms = self.session_ends_ms.filter(|ends_ms| *ends_ms >= loss.at_ms);
@@ -276,11 +276,7 @@ impl ObservedBroker {
         is_due.then(|| ends_ms.unwrap_or(loss.at_ms + session_timeout_ms))
     }
 
-    pub(in super::super) fn outage_summary(
-        &self,
-        session_timeout_ms: u64,
-        has_controller: bool,
-    ) -> Option<OutageSummary> {
+    pub(crate) fn outage_summary(&self, session_timeout_ms: u64, has_controller: bool) -> Option<OutageSummary> {
         let loss = self.outage.as_ref()?;
         Some(OutageSummary {
             broker: self.id,
@@ -310,7 +306,7 @@ impl ObservedBroker {
         }
     }
 
-    pub(in super::super) fn to_card(
+    pub(crate) fn to_card(
         &self,
         share: BrokerLoad,
         quorum: QuorumRole,
@@ -344,7 +340,7 @@ impl ObservedBroker {
         }
     }
     /// Its card without the data that is unknown in an attached cluster.
-    pub(in super::super) fn mask_for_attached(&self, card: BrokerCard) -> BrokerCard {
+    pub(crate) fn mask_for_attached(&self, card: BrokerCard) -> BrokerCard {
         BrokerCard {
             bytes_in_per_s: None,
             bytes_out_per_s: None,

@@ -9,7 +9,7 @@ use kafkarium_engine::observe;
 use kafkarium_protocol::ids::BrokerId;
 
 impl Observer {
-    pub(in super::super) fn update_controller(&mut self) {
+    pub(crate) fn update_controller(&mut self) {
         let leads = |broker: &&ObservedBroker| {
             broker.state.is_responsive()
                 || (broker.state == BrokerState::Starting && broker.host_state == BrokerState::Running)
@@ -57,7 +57,7 @@ impl Observer {
         self.controller
     }
 
-    pub(in super::super) fn quorum_role(&self, broker: &ObservedBroker) -> QuorumRole {
+    pub(crate) fn quorum_role(&self, broker: &ObservedBroker) -> QuorumRole {
         if self.controller == Some(broker.id) {
             return QuorumRole::Controller;
         }
@@ -73,7 +73,7 @@ impl Observer {
     }
 
     /// The voters of the quorum, by the metadata or, before there is any, by the broker with the newest log.
-    pub(in super::super) fn voters(&self) -> Vec<BrokerId> {
+    pub(crate) fn voters(&self) -> Vec<BrokerId> {
         if !self.image.voters.is_empty() {
             return self.image.voters.keys().copied().collect();
         }

@@ -25,11 +25,11 @@ struct DiskLossEntry {
 
 /// The losses by broker and partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct DiskLosses(BTreeMap<(BrokerId, PartitionId), DiskLossEntry>);
+pub(crate) struct DiskLosses(BTreeMap<(BrokerId, PartitionId), DiskLossEntry>);
 
 impl Observer {
     /// A broker's disk has lost records, permanently if no other replica has them.
-    pub(in super::super) fn record_disk_loss(
+    pub(crate) fn record_disk_loss(
         &mut self,
         event: EventId,
         of: PartitionId,
@@ -50,7 +50,7 @@ impl Observer {
     }
 
     /// The broker has fetched them again.
-    pub(in super::super) fn clear_disk_loss(&mut self, broker: BrokerId, of: PartitionId) {
+    pub(crate) fn clear_disk_loss(&mut self, broker: BrokerId, of: PartitionId) {
         self.disk_losses.0.remove(&(broker, of));
     }
 
@@ -62,7 +62,7 @@ impl Observer {
         recent.max_by_key(|(_, known)| (known.is_permanent, known.is_certain, known.at_ms))
     }
 
-    pub(in super::super) fn disk_loss(&self) -> Option<DiskLoss> {
+    pub(crate) fn disk_loss(&self) -> Option<DiskLoss> {
         let ((broker, of), known) = self.worst_disk_loss()?;
         let name = self.partitions.get(*of)?.name.clone();
         let DiskLossEntry { from, until, is_certain, is_permanent, .. } = *known;
@@ -70,7 +70,7 @@ impl Observer {
     }
 
     /// The causes of the disk loss in the headline.
-    pub(in super::super) fn explain_disk_loss(&self) -> Option<Explanation> {
+    pub(crate) fn explain_disk_loss(&self) -> Option<Explanation> {
         let ((broker, of), known) = self.worst_disk_loss()?;
         let name = &self.partitions.get(*of)?.name;
         let text = if known.is_permanent {

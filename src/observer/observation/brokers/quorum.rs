@@ -41,20 +41,20 @@ struct MetadataEntry {
 
 /// The metadata records, terms and voters that are retained beyond the last snapshots.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct QuorumHistory {
+pub(crate) struct QuorumHistory {
     #[serde(with = "crate::once")]
     records: Arc<BTreeMap<i64, MetadataEntry>>,
     #[serde(with = "crate::once")]
     terms: Arc<Vec<LeaderTerm>>,
     /// The event of the last election.
-    pub(in super::super) elected: Option<EventId>,
+    pub(crate) elected: Option<EventId>,
     /// The last reported voters.
     voters: Vec<BrokerId>,
 }
 
 impl QuorumHistory {
     /// Its approximate size in memory, without the data that it shares with another.
-    pub(in super::super) fn unshared_bytes(&self, other: &QuorumHistory) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &QuorumHistory) -> usize {
         let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
         let terms =
             if Arc::ptr_eq(&self.terms, &other.terms) { 0 } else { self.terms.capacity() * size_of::<LeaderTerm>() };
@@ -62,7 +62,7 @@ impl QuorumHistory {
     }
 
     /// Stores the voters. Returns whether they have changed.
-    pub(in super::super) fn update_voters(&mut self, voters: &[BrokerId]) -> bool {
+    pub(crate) fn update_voters(&mut self, voters: &[BrokerId]) -> bool {
         let are_others = self.voters != voters;
         self.voters = voters.to_vec();
         are_others
@@ -123,7 +123,7 @@ impl QuorumHistory {
     }
 
     /// A broker no longer leads.
-    pub(in super::super) fn end_term(&mut self, leader: BrokerId, at_ms: u64) {
+    pub(crate) fn end_term(&mut self, leader: BrokerId, at_ms: u64) {
         let last = self.terms.iter().rposition(|term| term.leader == leader);
         if let Some(last) = last.filter(|last| self.terms[*last].until_ms.is_none()) {
             Arc::make_mut(&mut self.terms)[last].until_ms = Some(at_ms);
@@ -131,14 +131,7 @@ impl QuorumHistory {
     }
 
     /// Handles the event that a broker has a new role.
-    pub(in super::super) fn on_role_change(
-        &mut self,
-        event: EventId,
-        at_ms: u64,
-        from: QuorumRole,
-        to: QuorumRole,
-        epoch: i32,
-    ) {
+    pub(crate) fn on_role_change(&mut self, event: EventId, at_ms: u64, from: QuorumRole, to: QuorumRole, epoch: i32) {
         if to == QuorumRole::Leader {
             self.elected = Some(event);
             self.start_term(event.broker, epoch, at_ms);
@@ -147,7 +140,7 @@ impl QuorumHistory {
         }
     }
 
-    pub(in super::super) fn led_since_ms(&self, leader: BrokerId) -> Option<u64> {
+    pub(crate) fn led_since_ms(&self, leader: BrokerId) -> Option<u64> {
         self.terms.last().filter(|term| term.leader == leader).map(|term| term.from_ms)
     }
 }
@@ -210,7 +203,7 @@ fn divergence_offset(log: &QuorumReplica, leader: &QuorumReplica) -> Option<i64>
 
 impl Observer {
     /// Takes in what a broker reports of the quorum. Called before its metadata is adopted.
-    pub(in super::super) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+    pub(crate) fn apply_quorum_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         let (quorum, at_ms) = (&snapshot.quorum, snapshot.at.as_millis());
         let names = TopicNames { images: [&snapshot.image, &self.image], records: &quorum.recent_records };
         self.quorum.apply_records(at_ms, quorum, snapshot.image.end_offset, names);
@@ -279,7 +272,7 @@ impl Observer {
     }
 
     /// The quorum for the console.
-    pub(in super::super) fn quorum_view(&self) -> QuorumView {
+    pub(crate) fn quorum_view(&self) -> QuorumView {
         let voters = self.voters();
         let mut replicas: Vec<QuorumReplica> =
             self.brokers.values().map(|broker| self.quorum_replica(broker, &voters)).collect();
@@ -340,7 +333,7 @@ impl Observer {
         candidates
     }
 
-    pub(in super::super) fn ballots(&self, voters: &[BrokerId]) -> Vec<Ballot> {
+    pub(crate) fn ballots(&self, voters: &[BrokerId]) -> Vec<Ballot> {
         let candidates = self.candidates(voters);
         if !candidates.is_empty() {
             return candidates.into_iter().map(|(broker, known)| self.open_ballot(broker.id, known, voters)).collect();
@@ -479,7 +472,7 @@ impl Observer {
     }
 
     /// Why the quorum cannot decide now; `None` while it can.
-    pub(in super::super) fn election_status(&self) -> Option<ElectionStatus> {
+    pub(crate) fn election_status(&self) -> Option<ElectionStatus> {
         if self.is_attached {
             // An attached cluster does not report votes, nor which brokers reach each other.
             return None;

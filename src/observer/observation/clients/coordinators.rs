@@ -19,27 +19,27 @@ use std::sync::Arc;
 const LONG_OPEN_MS: i64 = 1_000;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) struct CoordinatedGroup {
-    pub(in super::super) name: Arc<str>,
-    pub(in super::super) members: usize,
+pub(crate) struct CoordinatedGroup {
+    pub(crate) name: Arc<str>,
+    pub(crate) members: usize,
     /// How many partitions it has committed offsets for, by topic.
-    pub(in super::super) committed: BTreeMap<String, usize>,
+    pub(crate) committed: BTreeMap<String, usize>,
 }
 
 /// A transactional id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) struct CoordinatedTransaction {
-    pub(in super::super) id: Arc<str>,
-    pub(in super::super) producer_id: i64,
+pub(crate) struct CoordinatedTransaction {
+    pub(crate) id: Arc<str>,
+    pub(crate) producer_id: i64,
     /// Whether its transaction is open or ending.
-    pub(in super::super) is_open: bool,
+    pub(crate) is_open: bool,
     /// Its result is decided.
     is_ending: bool,
     /// When it began, by its coordinator's wall clock, in milliseconds since 1970.
     started_at_ms: i64,
     /// The transaction timeout, in milliseconds.
     timeout_ms: u64,
-    pub(in super::super) partitions: usize,
+    pub(crate) partitions: usize,
 }
 
 impl CoordinatedTransaction {
@@ -56,7 +56,7 @@ impl CoordinatedTransaction {
 
 /// The groups, transactional ids and share partitions that each broker last reported.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct CoordinatorSnapshots {
+pub(crate) struct CoordinatorSnapshots {
     #[serde(with = "crate::once::values")]
     groups: BTreeMap<BrokerId, Arc<Vec<CoordinatedGroup>>>,
     #[serde(with = "crate::once::values")]
@@ -68,7 +68,7 @@ pub(in super::super) struct CoordinatorSnapshots {
 
 impl CoordinatorSnapshots {
     /// Stores the groups and transactional ids that a broker coordinates.
-    pub(in super::super) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         replace_if_changed(&mut self.shares, snapshot.broker, snapshot.shares.clone());
         if snapshot.requested_groups.is_some() {
             // The snapshot has only some groups. The last one with all of them remains.
@@ -96,7 +96,7 @@ impl CoordinatorSnapshots {
     }
 
     /// Their approximate size in memory, without the data that they share with others.
-    pub(in super::super) fn unshared_bytes(&self, other: &CoordinatorSnapshots) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &CoordinatorSnapshots) -> usize {
         let groups = self
             .groups
             .iter()
@@ -115,7 +115,7 @@ impl CoordinatorSnapshots {
     }
 
     /// How many transactional ids are known.
-    pub(in super::super) fn transactions_len(&self) -> usize {
+    pub(crate) fn transactions_len(&self) -> usize {
         self.transactions.values().map(|known| known.len()).sum()
     }
 
@@ -129,15 +129,11 @@ impl CoordinatorSnapshots {
         self.transactions.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, known)| known.iter())
     }
 
-    pub(in super::super) fn group<'a>(
-        &'a self,
-        liveness: &'a BrokerLiveness,
-        name: &str,
-    ) -> Option<&'a CoordinatedGroup> {
+    pub(crate) fn group<'a>(&'a self, liveness: &'a BrokerLiveness, name: &str) -> Option<&'a CoordinatedGroup> {
         self.groups(liveness).find(|group| *group.name == *name)
     }
 
-    pub(in super::super) fn transaction<'a>(
+    pub(crate) fn transaction<'a>(
         &'a self,
         liveness: &'a BrokerLiveness,
         id: &str,
@@ -146,12 +142,12 @@ impl CoordinatorSnapshots {
     }
 
     /// The transactional id that writes with a producer id.
-    pub(in super::super) fn transactional_id(&self, liveness: &BrokerLiveness, producer_id: i64) -> Option<Arc<str>> {
+    pub(crate) fn transactional_id(&self, liveness: &BrokerLiveness, producer_id: i64) -> Option<Arc<str>> {
         self.transactions(liveness).find(|known| known.producer_id == producer_id).map(|known| Arc::clone(&known.id))
     }
 
     /// The transactional ids with this prefix, at most `limit`, in order.
-    pub(in super::super) fn transactional_id_completions(
+    pub(crate) fn transactional_id_completions(
         &self,
         liveness: &BrokerLiveness,
         start: &str,
@@ -170,7 +166,7 @@ impl CoordinatorSnapshots {
 
 impl Observer {
     /// A transactional id and its transaction.
-    pub(in super::super) fn transaction_row(&self, id: &str) -> Option<TransactionRow> {
+    pub(crate) fn transaction_row(&self, id: &str) -> Option<TransactionRow> {
         let known = self.coordinated.transactions.iter().filter(|(broker, _)| is_up(&self.liveness, **broker));
         let mut all = known.flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
         let (broker, known) = all.find(|(_, known)| *known.id == *id)?;
@@ -178,7 +174,7 @@ impl Observer {
     }
 
     /// The groups and transactional ids.
-    pub(in super::super) fn groups_view(&self, request: &GroupsRequest) -> GroupsView {
+    pub(crate) fn groups_view(&self, request: &GroupsRequest) -> GroupsView {
         let known = &self.coordinated.transactions;
         let up = known.iter().filter(|(id, _)| is_up(&self.liveness, **id));
         let mut all: Vec<(BrokerId, &CoordinatedTransaction)> =
@@ -232,7 +228,7 @@ fn is_up(liveness: &BrokerLiveness, broker: BrokerId) -> bool {
 }
 
 /// `no members`, `1 member`, `2 members`.
-pub(in super::super) fn format_member_count(count: usize) -> String {
+pub(crate) fn format_member_count(count: usize) -> String {
     match count {
         0 => "no members".to_owned(),
         1 => "1 member".to_owned(),

@@ -19,7 +19,7 @@ fn follower_of(client: &ObservedClient, partition: &ObservedPartition) -> Option
 
 impl Observer {
     /// The consumers that read a partition from a follower, by client.
-    pub(in super::super) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerReader> {
+    pub(crate) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerReader> {
         let readers = self.flows.clients().filter_map(|(key, client)| {
             let broker = follower_of(client, partition)?;
             let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
@@ -41,7 +41,7 @@ impl Observer {
     }
 
     /// The same as sentences, one for each follower.
-    pub(in super::super) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<ExplanationStep> {
+    pub(crate) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<ExplanationStep> {
         let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
         for reader in self.follower_readers(partition) {
             let (names, rack) = by_broker.entry(reader.broker).or_default();

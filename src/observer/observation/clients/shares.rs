@@ -27,7 +27,7 @@ impl Observer {
     }
 
     /// The facts about a share group for predicates; `None` if no leader reports it.
-    pub(in super::super) fn share_group_stats(&self, group: &str) -> Option<ShareGroupStats> {
+    pub(crate) fn share_group_stats(&self, group: &str) -> Option<ShareGroupStats> {
         sum_share_stats(&share_partitions(&self.coordinated, &self.partitions, &self.liveness, group))
     }
 }
@@ -47,7 +47,7 @@ fn share_partitions(
 }
 
 /// The lag of a share group in records; `None` if no leader reports it.
-pub(in super::super) fn share_group_lag(
+pub(crate) fn share_group_lag(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,
     liveness: &BrokerLiveness,

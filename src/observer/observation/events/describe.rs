@@ -9,7 +9,7 @@ use super::super::numbers::group_digits;
 use super::super::partition::{EventRef, Liveness, liveness_of};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
-use crate::view::{BrokerState, EventKind as Shown, PartitionName, with_short_ids};
+use crate::view::{BrokerState, EventKind as TimelineKind, PartitionName, with_short_ids};
 use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
@@ -17,16 +17,18 @@ use kafkarium_engine::observe::{ElectionReason, Event, EventId, EventKind, Group
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 /// The fact for the state of a broker's process; `None` if another event describes it better.
-pub(in super::super) fn describe_process_state(broker: BrokerId, state: &BrokerState) -> Option<(Shown, String)> {
+pub(crate) fn describe_process_state(broker: BrokerId, state: &BrokerState) -> Option<(TimelineKind, String)> {
     Some(match state {
-        BrokerState::Killed => (Shown::BrokerDied, format!("kill −9 broker {broker}")),
-        BrokerState::PowerLost => (Shown::BrokerDied, format!("broker {broker} lost power")),
-        BrokerState::Crashed { message } => (Shown::BrokerDied, format!("broker {broker} crashed: {message}")),
-        BrokerState::Silent { reason } => (Shown::BrokerDied, format!("broker {broker} does not answer: {reason}")),
-        BrokerState::Stopped => (Shown::BrokerStopped, format!("broker {broker} stopped")),
-        BrokerState::Suspended => (Shown::Suspended, format!("broker {broker} suspended")),
-        BrokerState::Starting => (Shown::BrokerStarting, format!("broker {broker} starts")),
-        BrokerState::Stopping => (Shown::BrokerStopped, format!("broker {broker} hands over to stop")),
+        BrokerState::Killed => (TimelineKind::BrokerDied, format!("kill −9 broker {broker}")),
+        BrokerState::PowerLost => (TimelineKind::BrokerDied, format!("broker {broker} lost power")),
+        BrokerState::Crashed { message } => (TimelineKind::BrokerDied, format!("broker {broker} crashed: {message}")),
+        BrokerState::Silent { reason } => {
+            (TimelineKind::BrokerDied, format!("broker {broker} does not answer: {reason}"))
+        }
+        BrokerState::Stopped => (TimelineKind::BrokerStopped, format!("broker {broker} stopped")),
+        BrokerState::Suspended => (TimelineKind::Suspended, format!("broker {broker} suspended")),
+        BrokerState::Starting => (TimelineKind::BrokerStarting, format!("broker {broker} starts")),
+        BrokerState::Stopping => (TimelineKind::BrokerStopped, format!("broker {broker} hands over to stop")),
         // A resumed broker just continues. A start is complete when the controller unfences the broker.
         BrokerState::Running | BrokerState::Fenced => return None,
     })
@@ -51,11 +53,11 @@ fn format_offsets(from: i64, until: Option<i64>) -> String {
 }
 
 /// Part of the text about a client without authorization.
-pub(in super::super) const NO_RIGHT: &str = "has no right to";
+pub(crate) const NO_RIGHT: &str = "has no right to";
 
 /// The kind, text and subject of a fact.
 struct EventText {
-    kind: Shown,
+    kind: TimelineKind,
     text: String,
     broker: Option<BrokerId>,
     partition: Option<(PartitionId, PartitionName)>,
@@ -63,7 +65,7 @@ struct EventText {
 }
 
 impl EventText {
-    fn new(kind: Shown, text: String) -> EventText {
+    fn new(kind: TimelineKind, text: String) -> EventText {
         EventText { kind, text, broker: None, partition: None, is_ongoing: false }
     }
 
@@ -112,7 +114,10 @@ impl Observer {
             EventKind::LogDirChanged { partition, from, to } => self.partitions.get(*partition).map(|partition| {
                 let (broker, name) = (event.id.broker, &partition.name);
                 let text = format!("{name} moved from log directory {from} to {to} on broker {broker}");
-                EventText { partition: Some((partition.id, name.clone())), ..EventText::new(Shown::TopicChanged, text) }
+                EventText {
+                    partition: Some((partition.id, name.clone())),
+                    ..EventText::new(TimelineKind::TopicChanged, text)
+                }
             }),
             EventKind::LogCleaned { partition, stats, .. } => {
                 self.describe_compaction(event.id.broker, *partition, stats)
@@ -121,7 +126,7 @@ impl Observer {
                 let text = format!("{} moved to {}", partition.name, format_ids(replicas));
                 EventText {
                     partition: Some((partition.id, partition.name.clone())),
-                    ..EventText::new(Shown::TopicChanged, text)
+                    ..EventText::new(TimelineKind::TopicChanged, text)
                 }
             }),
             EventKind::Group(payload) => self.on_group_event(event.id, payload),
@@ -145,9 +150,9 @@ impl Observer {
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
     fn on_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventText> {
-        let mut recent = self.events.since(Shown::Access, at_ms.saturating_sub(60_000));
+        let mut recent = self.events.since(TimelineKind::Access, at_ms.saturating_sub(60_000));
         let is_repeated = recent.any(|entry| entry.text() == text);
-        (!is_repeated).then(|| EventText::new(Shown::Access, text).with_broker(broker))
+        (!is_repeated).then(|| EventText::new(TimelineKind::Access, text).with_broker(broker))
     }
 
     /// The line for records that a disk has lost, or that the broker has again.
@@ -157,14 +162,14 @@ impl Observer {
                 self.record_disk_loss(event.id, *partition, *from, *until, *is_certain, false);
                 let lacks = if *is_certain { "lacks" } else { "may lack" };
                 let text = format!("{lacks} {}: {reason}", format_offsets(*from, *until));
-                Some(self.describe_damage(event.id.broker, *partition, Shown::DiskFault, &text))
+                Some(self.describe_damage(event.id.broker, *partition, TimelineKind::DiskFault, &text))
             }
             EventKind::LogRepaired { partition } => {
                 self.clear_disk_loss(event.id.broker, *partition);
                 Some(self.describe_damage(
                     event.id.broker,
                     *partition,
-                    Shown::TopicChanged,
+                    TimelineKind::TopicChanged,
                     "has all of its records again",
                 ))
             }
@@ -175,14 +180,14 @@ impl Observer {
                     "leads with what is left, no other replica is complete: {} {are} lost",
                     format_offsets(*from, *until)
                 );
-                Some(self.describe_damage(event.id.broker, *partition, Shown::RecordsLost, &text))
+                Some(self.describe_damage(event.id.broker, *partition, TimelineKind::RecordsLost, &text))
             }
             _ => None,
         }
     }
 
     /// A line about a replica that has lost records.
-    fn describe_damage(&self, broker: BrokerId, id: PartitionId, kind: Shown, what: &str) -> EventText {
+    fn describe_damage(&self, broker: BrokerId, id: PartitionId, kind: TimelineKind, what: &str) -> EventText {
         let partition = self.partitions.get(id).map(|partition| (partition.id, partition.name.clone()));
         let name = match &partition {
             Some((_, name)) => name.to_string(),
@@ -198,18 +203,21 @@ impl Observer {
         let (before, after) = (number(done.records_before), number(done.records_after));
         let text = format!("{} compacted on broker {broker}: {before} records to {after}", partition.name);
         let about = Some((partition.id, partition.name.clone()));
-        Some(EventText { partition: about, ..EventText::new(Shown::TopicChanged, text) }.with_broker(broker))
+        Some(EventText { partition: about, ..EventText::new(TimelineKind::TopicChanged, text) }.with_broker(broker))
     }
 
     fn on_group_event(&mut self, event: EventId, change: &GroupEvent) -> Option<EventText> {
         Some(match change {
             GroupEvent::Rebalancing { group, cause, .. } => {
                 self.groups.record_rebalance_event(group, event);
-                EventText::new(Shown::GroupRebalances, format!("{group} rebalances: {}", with_short_ids(cause)))
+                EventText::new(TimelineKind::GroupRebalances, format!("{group} rebalances: {}", with_short_ids(cause)))
             }
             GroupEvent::Stable { group, generation, members } => {
                 let members = plural(i64::try_from(*members).unwrap_or(i64::MAX), "member");
-                EventText::new(Shown::GroupStable, format!("{group} is stable, generation {generation}, {members}"))
+                EventText::new(
+                    TimelineKind::GroupStable,
+                    format!("{group} is stable, generation {generation}, {members}"),
+                )
             }
             GroupEvent::CoordinatorLoaded { .. }
             | GroupEvent::CoordinatorUnloaded { .. }
@@ -225,20 +233,20 @@ impl Observer {
                 if let Some(broker) = self.brokers.get_mut(id) {
                     (broker.fenced_at_ms, broker.fencing) = (Some(at_ms), Some(event));
                 }
-                EventText::new(Shown::Fenced, format!("fenced {id}")).with_broker(*id)
+                EventText::new(TimelineKind::Fenced, format!("fenced {id}")).with_broker(*id)
             }
             EventKind::BrokerUnfenced { broker } => {
                 if let Some(known) = self.brokers.get_mut(broker) {
                     (known.fenced_at_ms, known.fencing) = (None, None);
                 }
-                EventText::new(Shown::BrokerUp, format!("broker {broker} is up")).with_broker(*broker)
+                EventText::new(TimelineKind::BrokerUp, format!("broker {broker} is up")).with_broker(*broker)
             }
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => {
                 let text = format!("{reporter} is the controller, epoch {epoch}");
-                EventText::new(Shown::ControllerElected, text).with_broker(reporter)
+                EventText::new(TimelineKind::ControllerElected, text).with_broker(reporter)
             }
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => {
-                EventText::new(Shown::CandidateStands, format!("{reporter} is a candidate in epoch {epoch}"))
+                EventText::new(TimelineKind::CandidateStands, format!("{reporter} is a candidate in epoch {epoch}"))
                     .with_broker(reporter)
             }
             // Each broker reports it when it reads the record in its log.
@@ -246,13 +254,15 @@ impl Observer {
                 if !self.quorum.update_voters(voters) {
                     return None;
                 }
-                EventText::new(Shown::ConfigChanged, format!("the quorum's voters are {}", format_ids(voters)))
+                EventText::new(TimelineKind::ConfigChanged, format!("the quorum's voters are {}", format_ids(voters)))
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
                 let text = format!("topic {topic} created, {}", plural(i64::from(*partitions), "partition"));
-                EventText::new(Shown::TopicChanged, text)
+                EventText::new(TimelineKind::TopicChanged, text)
             }
-            EventKind::TopicDeleted { topic } => EventText::new(Shown::TopicChanged, format!("topic {topic} deleted")),
+            EventKind::TopicDeleted { topic } => {
+                EventText::new(TimelineKind::TopicChanged, format!("topic {topic} deleted"))
+            }
             EventKind::ClientThrottled { user, client_id, quota, limit, .. } => {
                 let client = match (&**client_id, &**user) {
                     ("", user) => format!("user {user}"),
@@ -260,7 +270,7 @@ impl Observer {
                     (client_id, user) => format!("{client_id} of user {user}"),
                 };
                 let text = format!("{client} is throttled, {} is {limit}", quota.name());
-                EventText::new(Shown::Throttled, text).with_broker(reporter)
+                EventText::new(TimelineKind::Throttled, text).with_broker(reporter)
             }
             EventKind::AuthorizationFailed { principal, operation, resource, name, is_denied, .. } => {
                 let on = AclResource { kind: *resource, name: name.clone() };
@@ -270,15 +280,16 @@ impl Observer {
                 } else {
                     format!("acl add {user} {right} {on} allows it")
                 };
-                EventText::new(Shown::Access, format!("{user} {NO_RIGHT} {right} {on}: {advice}")).with_broker(reporter)
+                EventText::new(TimelineKind::Access, format!("{user} {NO_RIGHT} {right} {on}: {advice}"))
+                    .with_broker(reporter)
             }
             EventKind::StorageFailed { reason } => {
-                EventText::new(Shown::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
+                EventText::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
                     .with_broker(reporter)
             }
             EventKind::StoreDamaged { everything, reason: why } => {
                 let what = if *everything { "nothing on it can be read" } else { "votes and settings may be old" };
-                EventText::new(Shown::DiskFault, format!("broker {reporter}'s disk is damaged, {what}: {why}"))
+                EventText::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk is damaged, {what}: {why}"))
                     .with_broker(reporter)
             }
             _ => return None,
@@ -326,19 +337,19 @@ impl Observer {
         let name = self.partitions.get(id)?.name.clone();
         let line = match leader {
             Some(leader) => {
-                self.events.end_for_partition(Shown::LeaderLost, id, mark.at_ms);
+                self.events.end_for_partition(TimelineKind::LeaderLost, id, mark.at_ms);
                 let how = match reason {
                     ElectionReason::Unclean => ", elected out of sync: records may be lost",
                     ElectionReason::EligibleLeaderReplica => ", from the ELR",
                     ElectionReason::Preferred => ", its preferred replica",
                     _ => "",
                 };
-                EventText::new(Shown::LeaderElected, format!("{name} led by {leader}, epoch {epoch}{how}"))
+                EventText::new(TimelineKind::LeaderElected, format!("{name} led by {leader}, epoch {epoch}{how}"))
                     .with_broker(leader)
             }
             None => {
                 let text = format!("{name} has no leader: no replica is eligible");
-                EventText { is_ongoing: true, ..EventText::new(Shown::LeaderLost, text) }
+                EventText { is_ongoing: true, ..EventText::new(TimelineKind::LeaderLost, text) }
             }
         };
         Some(EventText { partition: Some((id, name)), ..line })
@@ -350,7 +361,7 @@ impl Observer {
             Some(std::mem::replace(&mut partition.last_event_isr, isr.to_vec()))
         })?;
         let name = self.partitions.get(id)?.name.clone();
-        let kind = if shrunk { Shown::IsrShrunk } else { Shown::IsrExpanded };
+        let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
         let text = format!("{name} ISR {} → {}", format_ids(&before), format_ids(isr));
         let changed = if shrunk {
             before.iter().find(|broker| !isr.contains(broker))
@@ -369,11 +380,14 @@ impl Observer {
             broker.truncated_records += u64::try_from(records).unwrap_or(0);
         }
         let text = format!("{name} on {broker} truncated {} that no other replica had", plural(records, "record"));
-        Some(EventText { partition: Some((id, name)), ..EventText::new(Shown::Truncated, text).with_broker(broker) })
+        Some(EventText {
+            partition: Some((id, name)),
+            ..EventText::new(TimelineKind::Truncated, text).with_broker(broker)
+        })
     }
 
     /// Adds a fact for the acknowledged records that the ledger has found lost.
-    pub(in super::super) fn on_records_lost(&mut self, report: Option<&LedgerReport>) {
+    pub(crate) fn on_records_lost(&mut self, report: Option<&LedgerReport>) {
         let Some(loss) = report.and_then(|report| report.lost.as_ref()) else { return };
         let partition = self.partitions.by_name(&loss.partition.topic, loss.partition.partition);
         let named = partition.map(|partition| (partition.id, partition.name.clone()));
@@ -387,7 +401,7 @@ impl Observer {
             loss.last_offset
         );
         let (event, at_ms) = (self.events.next_host_event(), self.moment.at_ms);
-        let kind = Shown::RecordsLost;
+        let kind = TimelineKind::RecordsLost;
         self.events.add(NewClusterEvent {
             event,
             cause,

@@ -6,7 +6,7 @@
 
 use super::super::Observer;
 use crate::event_buffer::EventBuffer;
-use crate::view::{EventKind as Shown, PartitionName, wall_at};
+use crate::view::{EventKind as TimelineKind, PartitionName, wall_at};
 use kafkarium_engine::observe::{EventKind, GroupEvent};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ const CAPACITY: usize = 10_000;
 #[derive(Debug, Clone)]
 struct EventLogEntry {
     at_ms: u64,
-    kind: Shown,
+    kind: TimelineKind,
     text: String,
     broker: Option<BrokerId>,
     partition: Option<PartitionName>,
@@ -28,13 +28,13 @@ struct EventLogEntry {
 
 /// The latest events, one entry each, with their topic, partition or group.
 #[derive(Debug, Clone, Default)]
-pub(in super::super) struct EventLog(EventBuffer<EventLogEntry, CAPACITY>);
+pub(crate) struct EventLog(EventBuffer<EventLogEntry, CAPACITY>);
 
 impl EventLog {
     pub(super) fn add(
         &mut self,
         at_ms: u64,
-        kind: Shown,
+        kind: TimelineKind,
         text: String,
         broker: Option<BrokerId>,
         partition: Option<PartitionName>,
@@ -43,7 +43,7 @@ impl EventLog {
     }
 
     /// Adds the topic or group of this event to the last entry, which was made from it.
-    pub(in super::super) fn annotate_last(&mut self, event: &EventKind) {
+    pub(crate) fn annotate_last(&mut self, event: &EventKind) {
         let Some(last) = self.0.newest_mut() else { return };
         match event {
             EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic } => {

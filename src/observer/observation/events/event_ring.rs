@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 
 /// The maximum number of facts that are kept.
-pub(in super::super) const EVENTS_MAX: usize = 4_096;
+pub(crate) const EVENTS_MAX: usize = 4_096;
 /// The maximum number of events whose cause is kept, with or without a fact.
 const LINKS_MAX: usize = 65_536;
 /// The maximum number of facts in a timeline.
@@ -29,40 +29,40 @@ const MERGE_WINDOW_MS: u64 = 300;
 
 /// A cluster event with a line of text, its cause and its duration.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in super::super) struct ClusterEvent {
+pub(crate) struct ClusterEvent {
     /// Its number, from 1.
-    pub(in super::super) id: u64,
-    pub(in super::super) event: EventId,
-    pub(in super::super) cause: Option<EventId>,
-    pub(in super::super) at_ms: u64,
+    pub(crate) id: u64,
+    pub(crate) event: EventId,
+    pub(crate) cause: Option<EventId>,
+    pub(crate) at_ms: u64,
     /// Only in an attached cluster: it happened after this time.
-    pub(in super::super) since_ms: Option<u64>,
-    pub(in super::super) until_ms: Option<u64>,
+    pub(crate) since_ms: Option<u64>,
+    pub(crate) until_ms: Option<u64>,
     /// How many of the combined facts still last; 0 for a fact without duration.
     open: u32,
-    pub(in super::super) kind: EventKind,
+    pub(crate) kind: EventKind,
     /// The text of the first one.
     text: String,
-    pub(in super::super) broker: Option<BrokerId>,
+    pub(crate) broker: Option<BrokerId>,
     /// The brokers at the ends of the links it is about.
-    pub(in super::super) ends: Vec<BrokerId>,
-    pub(in super::super) partition: Option<PartitionName>,
+    pub(crate) ends: Vec<BrokerId>,
+    pub(crate) partition: Option<PartitionName>,
     /// How many similar facts it combines.
-    pub(in super::super) count: u32,
+    pub(crate) count: u32,
 }
 
 /// A cluster event before it is added to the ring.
 #[derive(Debug, Clone)]
-pub(in super::super) struct NewClusterEvent {
-    pub(in super::super) event: EventId,
-    pub(in super::super) cause: Option<EventId>,
-    pub(in super::super) at_ms: u64,
-    pub(in super::super) kind: EventKind,
-    pub(in super::super) text: String,
-    pub(in super::super) broker: Option<BrokerId>,
-    pub(in super::super) partition: Option<(PartitionId, PartitionName)>,
+pub(crate) struct NewClusterEvent {
+    pub(crate) event: EventId,
+    pub(crate) cause: Option<EventId>,
+    pub(crate) at_ms: u64,
+    pub(crate) kind: EventKind,
+    pub(crate) text: String,
+    pub(crate) broker: Option<BrokerId>,
+    pub(crate) partition: Option<(PartitionId, PartitionName)>,
     /// It lasts until it is closed.
-    pub(in super::super) is_ongoing: bool,
+    pub(crate) is_ongoing: bool,
 }
 
 impl NumberedEvent for ClusterEvent {
@@ -73,7 +73,7 @@ impl NumberedEvent for ClusterEvent {
 
 impl ClusterEvent {
     /// In one line.
-    pub(in super::super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let n = self.count;
         match self.kind {
             _ if n == 1 => self.text.clone(),
@@ -93,7 +93,7 @@ impl ClusterEvent {
     }
 
     /// Whether it still lasted at a time.
-    pub(in super::super) fn is_ongoing_at(&self, now_ms: u64) -> bool {
+    pub(crate) fn is_ongoing_at(&self, now_ms: u64) -> bool {
         self.open > 0 || self.until_ms.is_some_and(|until| until > now_ms)
     }
 
@@ -138,7 +138,7 @@ enum EventLink {
 
 /// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct EventRing {
+pub(crate) struct EventRing {
     ring: EventBuffer<ClusterEvent, EVENTS_MAX>,
     /// In a state of a recording, the ring also has later events.
     last_id: u64,
@@ -152,17 +152,17 @@ pub(in super::super) struct EventRing {
     ongoing: Arc<BTreeSet<u64>>,
     last_host_event: u64,
     /// Events that are taken in now happened after this time; `None`: at their own time.
-    pub(in super::super) since_ms: Option<u64>,
+    pub(crate) since_ms: Option<u64>,
     /// Rises with every change.
-    pub(in super::super) revision: u64,
+    pub(crate) revision: u64,
     /// The facts before they are combined. A recording does not have them.
     #[serde(skip)]
-    pub(in super::super) log: EventLog,
+    pub(crate) log: EventLog,
 }
 
 impl EventRing {
     /// A new id for an event of the host.
-    pub(in super::super) fn next_host_event(&mut self) -> EventId {
+    pub(crate) fn next_host_event(&mut self) -> EventId {
         self.last_host_event += 1;
         EventId { broker: EventId::HOST, seq: self.last_host_event }
     }
@@ -179,16 +179,16 @@ impl EventRing {
     }
 
     /// Stores the cause of an event without a fact.
-    pub(in super::super) fn link_cause(&mut self, event: EventId, cause: Option<EventId>) {
+    pub(crate) fn link_cause(&mut self, event: EventId, cause: Option<EventId>) {
         self.link(event, EventLink::Cause(cause));
     }
 
-    pub(in super::super) fn get(&self, id: u64) -> Option<&ClusterEvent> {
+    pub(crate) fn get(&self, id: u64) -> Option<&ClusterEvent> {
         self.ring.by_number(id)
     }
 
     /// Adds a fact, and returns the id of the fact that it is or is combined with.
-    pub(in super::super) fn add(&mut self, mut new: NewClusterEvent) -> u64 {
+    pub(crate) fn add(&mut self, mut new: NewClusterEvent) -> u64 {
         self.revision += 1;
         let name = new.partition.as_ref().map(|(_, name)| name.clone());
         self.log.add(new.at_ms, new.kind, new.text.clone(), new.broker, name);
@@ -264,14 +264,14 @@ impl EventRing {
     }
 
     /// Sets the brokers between which a fact's links are: it is a problem of each.
-    pub(in super::super) fn set_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
+    pub(crate) fn set_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
         if let Some(entry) = self.ring.by_number_mut(id) {
             entry.ends = ends;
         }
     }
 
     /// Ends the lasting fact of a partition.
-    pub(in super::super) fn end_for_partition(&mut self, kind: EventKind, partition: PartitionId, at_ms: u64) {
+    pub(crate) fn end_for_partition(&mut self, kind: EventKind, partition: PartitionId, at_ms: u64) {
         if self.ongoing_for.contains_key(&(kind, partition))
             && let Some(id) = Arc::make_mut(&mut self.ongoing_for).remove(&(kind, partition))
         {
@@ -280,7 +280,7 @@ impl EventRing {
     }
 
     /// Ends the lasting fact of an event.
-    pub(in super::super) fn end(&mut self, event: EventId, at_ms: u64) {
+    pub(crate) fn end(&mut self, event: EventId, at_ms: u64) {
         if let Some(EventLink::Entry(id)) = self.links.get(&event).copied() {
             self.end_one(id, at_ms);
         }
@@ -299,7 +299,7 @@ impl EventRing {
     }
 
     /// The fact of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
-    pub(in super::super) fn resolve(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
+    pub(crate) fn resolve(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
         // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
         for _ in 0..LINKS_MAX {
@@ -313,7 +313,7 @@ impl EventRing {
     }
 
     /// The facts that follow from an event, directly or not, up to a time, oldest first.
-    pub(in super::super) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
+    pub(crate) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.resolve(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
         for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
@@ -327,12 +327,12 @@ impl EventRing {
     }
 
     /// The lasting fact of a partition.
-    pub(in super::super) fn ongoing_for(&self, kind: EventKind, partition: PartitionId) -> Option<&ClusterEvent> {
+    pub(crate) fn ongoing_for(&self, kind: EventKind, partition: PartitionId) -> Option<&ClusterEvent> {
         self.get(*self.ongoing_for.get(&(kind, partition))?)
     }
 
     /// The newest lasting problem of a broker.
-    pub(in super::super) fn ongoing_fault_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
+    pub(crate) fn ongoing_fault_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
         let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
         events.into_iter().find(|entry| {
             (entry.broker == Some(broker) || entry.ends.contains(&broker))
@@ -341,35 +341,35 @@ impl EventRing {
     }
 
     /// The newest fact of a kind whose text contains a name.
-    pub(in super::super) fn newest(&self, kind: EventKind, name: &str) -> Option<&ClusterEvent> {
+    pub(crate) fn newest(&self, kind: EventKind, name: &str) -> Option<&ClusterEvent> {
         self.ring.iter().rev().find(|entry| entry.kind == kind && entry.text.contains(name))
     }
 
     /// The facts of a kind since a time, oldest first.
-    pub(in super::super) fn since(&self, kind: EventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
+    pub(crate) fn since(&self, kind: EventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
         self.ring.iter().filter(move |entry| entry.kind == kind && entry.at_ms >= at_ms)
     }
 
     /// The newest cut of a link that still lasts.
-    pub(in super::super) fn newest_cut(&self) -> Option<&ClusterEvent> {
+    pub(crate) fn newest_cut(&self) -> Option<&ClusterEvent> {
         let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
         events.into_iter().find(|entry| entry.kind == EventKind::LinkCut)
     }
 
     /// The number of the newest fact; 0 before the first.
-    pub(in super::super) fn last_id(&self) -> u64 {
+    pub(crate) fn last_id(&self) -> u64 {
         self.last_id
     }
 
     /// The facts after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
     /// than `after`: then no fact is returned, and some are reported as missing.
-    pub(in super::super) fn after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
+    pub(crate) fn after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
         let has_gap = after > self.last_id || self.ring.missed_after(after) > 0;
         (self.ring.after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
     }
 
     /// The lasting facts without the ring, for a recording, whose states share one ring.
-    pub(in super::super) fn ongoing_only(&self) -> EventRing {
+    pub(crate) fn ongoing_only(&self) -> EventRing {
         EventRing {
             last_id: self.last_id,
             ongoing_for: Arc::clone(&self.ongoing_for),
@@ -381,14 +381,14 @@ impl EventRing {
     }
 
     /// Lends the ring to the lasting facts of another time, or takes it back.
-    pub(in super::super) fn swap_ring(&mut self, other: &mut EventRing) {
+    pub(crate) fn swap_ring(&mut self, other: &mut EventRing) {
         std::mem::swap(&mut self.ring, &mut other.ring);
         std::mem::swap(&mut self.links, &mut other.links);
         std::mem::swap(&mut self.order, &mut other.order);
     }
 
     /// The size of the lasting facts in memory, without the data that they share with another.
-    pub(in super::super) fn ongoing_unshared_bytes(&self, other: &EventRing) -> usize {
+    pub(crate) fn ongoing_unshared_bytes(&self, other: &EventRing) -> usize {
         let open =
             if Arc::ptr_eq(&self.ongoing_for, &other.ongoing_for) { 0 } else { self.ongoing_for.len() * OPEN_BYTES };
         let ongoing = if Arc::ptr_eq(&self.ongoing, &other.ongoing) { 0 } else { self.ongoing.len() * OPEN_BYTES };
@@ -396,7 +396,7 @@ impl EventRing {
     }
 
     /// The facts in the `window_ms` before a time, as they were then.
-    pub(in super::super) fn timeline(&self, now_ms: u64, window_ms: u64) -> Timeline {
+    pub(crate) fn timeline(&self, now_ms: u64, window_ms: u64) -> Timeline {
         let from_ms = now_ms.saturating_sub(window_ms);
         let is_shown = |entry: &&ClusterEvent| {
             entry.at_ms <= now_ms

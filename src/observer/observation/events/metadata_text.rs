@@ -14,9 +14,9 @@ use kafkarium_protocol::ids::{BrokerId, TopicId};
 
 /// The sources of topic names: metadata that may be older or newer than the record, and the records beside it.
 #[derive(Clone, Copy)]
-pub(in super::super) struct TopicNames<'a> {
-    pub(in super::super) images: [&'a MetadataImage; 2],
-    pub(in super::super) records: &'a [RecentRecord],
+pub(crate) struct TopicNames<'a> {
+    pub(crate) images: [&'a MetadataImage; 2],
+    pub(crate) records: &'a [RecentRecord],
 }
 
 impl TopicNames<'_> {
@@ -40,7 +40,7 @@ fn format_ids(brokers: &[BrokerId]) -> String {
 }
 
 /// The text of a record.
-pub(in super::super) fn describe_record(record: &MetadataRecord, names: TopicNames<'_>) -> String {
+pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNames<'_>) -> String {
     match record {
         MetadataRecord::LeaderChange { leader, epoch } => format!("{leader} leads the quorum in epoch {epoch}"),
         MetadataRecord::Voters { voters } => {

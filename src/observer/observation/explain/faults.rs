@@ -56,7 +56,7 @@ fn step(fault: &ActiveFault) -> ExplanationStep {
 
 impl Observer {
     /// The active faults, the oldest first; `None` if there are none.
-    pub(in super::super) fn explain_faults(&self) -> Option<Explanation> {
+    pub(crate) fn explain_faults(&self) -> Option<Explanation> {
         let question = match self.faults.len() {
             0 => return None,
             1 => "What does the active fault do?".to_owned(),
@@ -73,7 +73,7 @@ impl Observer {
     }
 
     /// Adds the faults of a broker's disk, clock and links, before their effects.
-    pub(in super::super) fn add_broker_faults(&self, explanation: &mut Explanation, broker: BrokerId) {
+    pub(crate) fn add_broker_faults(&self, explanation: &mut Explanation, broker: BrokerId) {
         let is_included = |fault: &ActiveFault| !matches!(fault.kind, FaultKind::Down | FaultKind::Suspended);
         let acting = self.faults.iter().filter(|fault| fault.chips.iter().any(|(id, _)| *id == broker));
         for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| step(&fault.active)) {
@@ -90,7 +90,7 @@ impl Observer {
     }
 
     /// Why time is paused.
-    pub(in super::super) fn explain_clock(&self) -> Explanation {
+    pub(crate) fn explain_clock(&self) -> Explanation {
         let is_live = matches!(self.moment.clock, ClockMode::Live { .. });
         let text = if is_live {
             "It does not: time runs."

@@ -14,7 +14,7 @@ const IDLE_RATIO_MIN: u64 = 100_000;
 const FOLLOWER_STEPS_MAX: usize = 3;
 
 impl Observer {
-    pub(in super::super) fn explain_group(&self, name: &str) -> Option<Explanation> {
+    pub(crate) fn explain_group(&self, name: &str) -> Option<Explanation> {
         let detail = self.groups.detail(name, &self.group_context())?;
         if let Some(stuck) = detail.stuck(self.moment.at_ms) {
             let mut explanation = self.explain_stuck_group(&detail, &stuck);
@@ -147,7 +147,7 @@ impl Observer {
         explanation
     }
 
-    pub(in super::super) fn explain_transaction(&self, id: &str) -> Option<Explanation> {
+    pub(crate) fn explain_transaction(&self, id: &str) -> Option<Explanation> {
         let row = self.transaction_row(id)?;
         let open = row.open?;
         let now_ms = self.moment.at_ms;

@@ -20,7 +20,7 @@ fn number(value: u64) -> String {
 }
 
 impl Observer {
-    pub(in super::super) fn explain_application(&self, name: &str) -> Option<Explanation> {
+    pub(crate) fn explain_application(&self, name: &str) -> Option<Explanation> {
         let pipelines = self.pipelines(0);
         let one = pipelines.application(name)?;
         let slow = pipelines.bottleneck.as_ref().filter(|slow| slow.application == one.name);

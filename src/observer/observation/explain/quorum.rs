@@ -10,7 +10,7 @@ use kafkarium_protocol::ids::BrokerId;
 
 impl Observer {
     /// Why this controller was elected, or why there is none.
-    pub(in super::super) fn explain_quorum(&self) -> Explanation {
+    pub(crate) fn explain_quorum(&self) -> Explanation {
         let Some(election) = self.election_status() else { return self.explain_controller() };
         let lost = self.controller_lost;
         let (question, from) = match (&election.cut_off, &election.split) {

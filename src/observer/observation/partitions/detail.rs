@@ -53,7 +53,7 @@ struct PastTruncation {
 
 /// The log details that brokers report of the selected partition, and the last truncation of each partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct PartitionDetailState {
+pub(crate) struct PartitionDetailState {
     #[serde(rename = "looked_into")]
     selected: Option<PartitionId>,
     #[serde(rename = "told", with = "crate::once::values")]
@@ -77,7 +77,7 @@ impl PartitionDetailState {
     }
 
     /// Takes in the details that a broker reports.
-    pub(in super::super) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
+    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         if let Some(inside) = snapshot.log_detail.as_ref().filter(|inside| Some(inside.partition) == self.selected) {
             self.read.remove(&snapshot.broker);
             self.store_report(snapshot.broker, inside);
@@ -101,7 +101,7 @@ impl PartitionDetailState {
     }
 
     /// Its size in memory, without the data that it shares with another.
-    pub(in super::super) fn unshared_bytes(&self, other: &PartitionDetailState) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &PartitionDetailState) -> usize {
         let is_own = |(id, report): &(&BrokerId, &Arc<LogDetailReport>)| {
             !other.reports.get(id).is_some_and(|other| Arc::ptr_eq(other, report))
         };
@@ -114,7 +114,7 @@ impl PartitionDetailState {
     }
 
     /// Stores the truncation of a log.
-    pub(in super::super) fn record_truncation(
+    pub(crate) fn record_truncation(
         &mut self,
         broker: BrokerId,
         partition: PartitionId,
@@ -219,10 +219,7 @@ impl Observer {
     }
 
     /// The details of a partition; `None` if it does not exist.
-    pub(in super::super) fn partition_detail_view(
-        &self,
-        request: &PartitionDetailRequest,
-    ) -> Option<Box<PartitionDetailView>> {
+    pub(crate) fn partition_detail_view(&self, request: &PartitionDetailRequest) -> Option<Box<PartitionDetailView>> {
         let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
         let row = partition.row(&self.liveness);
         let report = |broker: BrokerId| {

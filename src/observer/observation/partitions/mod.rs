@@ -34,7 +34,7 @@ type RowKey = (u8, bool, Reverse<u64>, PartitionName);
 
 /// The counts of one broker's partitions.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct BrokerLoad {
+pub(crate) struct BrokerLoad {
     pub(super) leaders: u32,
     pub(super) replicas: u32,
     /// Records a second that are written to the partitions it leads.
@@ -240,7 +240,7 @@ impl PartitionCounters {
 
 /// All partitions of a cluster, with their totals and their order in the console.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(super) struct ObservedPartitions {
+pub(crate) struct ObservedPartitions {
     map: SharedMap<PartitionId, ObservedPartition>,
     /// Only changes with the topics, so copies share it.
     #[serde(with = "crate::once")]

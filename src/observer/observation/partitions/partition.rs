@@ -17,11 +17,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A high watermark that does not move for less than this, in milliseconds, only waits for the next fetch.
-pub(in super::super) const STALL_MS: u64 = 300;
+pub(crate) const STALL_MS: u64 = 300;
 
 /// The state of a broker, as far as its replicas depend on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) enum Liveness {
+pub(crate) enum Liveness {
     /// It answers.
     Up {
         /// It has come back and has not caught up yet.
@@ -34,9 +34,9 @@ pub(in super::super) enum Liveness {
 }
 
 /// The states of all brokers.
-pub(in super::super) type BrokerLiveness = BTreeMap<BrokerId, Liveness>;
+pub(crate) type BrokerLiveness = BTreeMap<BrokerId, Liveness>;
 
-pub(in super::super) fn liveness_of(liveness: &BrokerLiveness, broker: BrokerId) -> Liveness {
+pub(crate) fn liveness_of(liveness: &BrokerLiveness, broker: BrokerId) -> Liveness {
     liveness.get(&broker).copied().unwrap_or(Liveness::Dead)
 }
 
@@ -46,30 +46,30 @@ fn is_up(liveness: &BrokerLiveness, broker: BrokerId) -> bool {
 
 /// A broker's last report of its replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) struct ReplicaReport {
-    pub(in super::super) broker: BrokerId,
-    pub(in super::super) role: observe::ReplicaRole,
-    pub(in super::super) leader_epoch: i32,
-    pub(in super::super) log_start: i64,
-    pub(in super::super) log_end: i64,
-    pub(in super::super) persisted_end: i64,
-    pub(in super::super) high_watermark: i64,
-    pub(in super::super) size_bytes: u64,
+pub(crate) struct ReplicaReport {
+    pub(crate) broker: BrokerId,
+    pub(crate) role: observe::ReplicaRole,
+    pub(crate) leader_epoch: i32,
+    pub(crate) log_start: i64,
+    pub(crate) log_end: i64,
+    pub(crate) persisted_end: i64,
+    pub(crate) high_watermark: i64,
+    pub(crate) size_bytes: u64,
     /// It is catching up with the leader.
     #[serde(rename = "gains")]
-    pub(in super::super) is_catching_up: bool,
+    pub(crate) is_catching_up: bool,
 }
 
 /// The measurements behind a partition's rates. They are not part of it, so that measuring alone changes no recorded data.
 #[derive(Debug, Clone, Copy, Default)]
-pub(in super::super) struct PartitionRates {
+pub(crate) struct PartitionRates {
     watermark: RateMeter,
     end: RateMeter,
 }
 
 /// A broker's report of its replica, if it changes something.
 #[derive(Debug, Clone, Copy)]
-pub(in super::super) struct ReplicaUpdate {
+pub(crate) struct ReplicaUpdate {
     report: ReplicaReport,
     of_leader: Option<LeaderReport>,
 }
@@ -84,68 +84,62 @@ struct LeaderReport {
 
 /// The time and id of an event about a partition, which outlives the event ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) struct EventRef {
-    pub(in super::super) at_ms: u64,
-    pub(in super::super) event: EventId,
+pub(crate) struct EventRef {
+    pub(crate) at_ms: u64,
+    pub(crate) event: EventId,
 }
 
 /// What a partition adds to the totals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in super::super) struct PartitionContribution {
-    pub(in super::super) severity: PartitionSeverity,
-    pub(in super::super) is_under_replicated: bool,
-    pub(in super::super) leader: Option<BrokerId>,
+pub(crate) struct PartitionContribution {
+    pub(crate) severity: PartitionSeverity,
+    pub(crate) is_under_replicated: bool,
+    pub(crate) leader: Option<BrokerId>,
     /// Records a second that its leader appends.
-    pub(in super::super) records_per_s: u64,
+    pub(crate) records_per_s: u64,
     /// Every replica: whether it is out of sync, and its lag in records.
-    pub(in super::super) replicas: Vec<(BrokerId, bool, u64)>,
+    pub(crate) replicas: Vec<(BrokerId, bool, u64)>,
     /// The largest lag of a replica, in records.
-    pub(in super::super) behind_max: u64,
+    pub(crate) behind_max: u64,
     /// Records a second by which the high watermark grows.
-    pub(in super::super) watermark_per_s: u64,
+    pub(crate) watermark_per_s: u64,
     /// Bytes in the leader's log, or in the largest replica while there is no leader.
-    pub(in super::super) bytes: u64,
+    pub(crate) bytes: u64,
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
-    pub(in super::super) moving: Option<(u64, u64)>,
+    pub(crate) moving: Option<(u64, u64)>,
 }
 
 /// The observed state of one partition: the controller's decision and the latest report of each replica.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in super::super) struct ObservedPartition {
-    pub(in super::super) id: PartitionId,
-    pub(in super::super) name: PartitionName,
+pub(crate) struct ObservedPartition {
+    pub(crate) id: PartitionId,
+    pub(crate) name: PartitionName,
     /// Shared by copies, because only decisions change it.
     #[serde(with = "crate::once")]
-    pub(in super::super) state: Arc<PartitionState>,
-    pub(in super::super) min_isr: u32,
+    pub(crate) state: Arc<PartitionState>,
+    pub(crate) min_isr: u32,
     #[serde(rename = "seen")]
-    pub(in super::super) replica_reports: Vec<ReplicaReport>,
-    pub(in super::super) leader_since_ms: u64,
+    pub(crate) replica_reports: Vec<ReplicaReport>,
+    pub(crate) leader_since_ms: u64,
     /// The last leader, even if there is none now.
-    pub(in super::super) last_leader: Option<BrokerId>,
-    pub(in super::super) election: Option<(EventRef, ElectionReason)>,
-    pub(in super::super) isr_change: Option<EventRef>,
+    pub(crate) last_leader: Option<BrokerId>,
+    pub(crate) election: Option<(EventRef, ElectionReason)>,
+    pub(crate) isr_change: Option<EventRef>,
     /// The ISR in the last event, which the text of the next one compares with.
     #[serde(rename = "isr_told")]
-    pub(in super::super) last_event_isr: Vec<BrokerId>,
+    pub(crate) last_event_isr: Vec<BrokerId>,
     /// The newest leader epoch and its first offset: what an older leader wrote beyond will be truncated.
-    pub(in super::super) epoch_start: Option<(i32, i64)>,
-    pub(in super::super) high_watermark: Option<i64>,
-    pub(in super::super) stalled_since_ms: Option<u64>,
-    pub(in super::super) severity_since_ms: u64,
+    pub(crate) epoch_start: Option<(i32, i64)>,
+    pub(crate) high_watermark: Option<i64>,
+    pub(crate) stalled_since_ms: Option<u64>,
+    pub(crate) severity_since_ms: u64,
     watermark_per_s: u64,
     end_per_s: u64,
-    pub(in super::super) counted: PartitionContribution,
+    pub(crate) counted: PartitionContribution,
 }
 
 impl ObservedPartition {
-    pub(in super::super) fn new(
-        id: PartitionId,
-        name: PartitionName,
-        state: PartitionState,
-        min_isr: u32,
-        at_ms: u64,
-    ) -> Self {
+    pub(crate) fn new(id: PartitionId, name: PartitionName, state: PartitionState, min_isr: u32, at_ms: u64) -> Self {
         ObservedPartition {
             id,
             name,
@@ -168,7 +162,7 @@ impl ObservedPartition {
     }
 
     /// Its size in memory, without the controller's state.
-    pub(in super::super) fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         let listed = self.last_event_isr.capacity() * size_of::<BrokerId>();
         let report = self.replica_reports.capacity() * size_of::<ReplicaReport>();
         size_of::<ObservedPartition>()
@@ -178,7 +172,7 @@ impl ObservedPartition {
     }
 
     /// Adopts a decision of the controller. Returns the former leader if another broker has taken over.
-    pub(in super::super) fn apply_state(&mut self, at_ms: u64, state: PartitionState) -> Option<BrokerId> {
+    pub(crate) fn apply_state(&mut self, at_ms: u64, state: PartitionState) -> Option<BrokerId> {
         let state = if state.leader_epoch < self.state.leader_epoch {
             // An event was newer than the metadata.
             PartitionState { leader: self.state.leader, leader_epoch: self.state.leader_epoch, ..state }
@@ -191,12 +185,7 @@ impl ObservedPartition {
     }
 
     /// Sets the leader of a new epoch. Returns the former leader if another broker has taken over.
-    pub(in super::super) fn set_leader(
-        &mut self,
-        at_ms: u64,
-        leader: Option<BrokerId>,
-        epoch: i32,
-    ) -> Option<BrokerId> {
+    pub(crate) fn set_leader(&mut self, at_ms: u64, leader: Option<BrokerId>, epoch: i32) -> Option<BrokerId> {
         if epoch <= self.state.leader_epoch {
             return None;
         }
@@ -211,14 +200,14 @@ impl ObservedPartition {
     }
 
     /// Returns to the committed metadata, because the decision in a newer event was never committed.
-    pub(in super::super) fn revert_to(&mut self, state: PartitionState) {
+    pub(crate) fn revert_to(&mut self, state: PartitionState) {
         self.last_leader = state.leader.or(self.last_leader);
         self.last_event_isr.clone_from(&state.isr);
         self.state = Arc::new(state);
     }
 
     /// The changes that follow from a broker's report of its replica; `None`: there are none.
-    pub(in super::super) fn replica_update(
+    pub(crate) fn replica_update(
         &self,
         rates: &mut PartitionRates,
         at_ms: u64,
@@ -265,7 +254,7 @@ impl ObservedPartition {
     }
 
     /// Stores a report.
-    pub(in super::super) fn apply_update(&mut self, update: ReplicaUpdate) {
+    pub(crate) fn apply_update(&mut self, update: ReplicaUpdate) {
         let report = update.report;
         match self.replica_reports.iter_mut().find(|known| known.broker == report.broker) {
             Some(known) => *known = report,
@@ -279,7 +268,7 @@ impl ObservedPartition {
     }
 
     /// Sets the offsets of a dead broker's replica, as read from its store.
-    pub(in super::super) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
+    pub(crate) fn set_stored_offsets(&mut self, broker: BrokerId, log_start: i64, log_end: i64) {
         match self.replica_reports.iter_mut().find(|report| report.broker == broker) {
             Some(report) => {
                 (report.log_start, report.log_end) = (log_start, log_end);
@@ -301,12 +290,12 @@ impl ObservedPartition {
         }
     }
 
-    pub(in super::super) fn report_of(&self, broker: BrokerId) -> Option<&ReplicaReport> {
+    pub(crate) fn report_of(&self, broker: BrokerId) -> Option<&ReplicaReport> {
         self.replica_reports.iter().find(|report| report.broker == broker)
     }
 
     /// The leader that can be reached.
-    pub(in super::super) fn leader(&self, liveness: &BrokerLiveness) -> Option<BrokerId> {
+    pub(crate) fn leader(&self, liveness: &BrokerLiveness) -> Option<BrokerId> {
         self.state.reachable_leader(|broker| is_up(liveness, broker))
     }
 
@@ -317,7 +306,7 @@ impl ObservedPartition {
     }
 
     /// The only broker that has every acknowledged record.
-    pub(in super::super) fn last_complete_replica(&self) -> Option<BrokerId> {
+    pub(crate) fn last_complete_replica(&self) -> Option<BrokerId> {
         match (self.state.isr.as_slice(), self.state.elr.as_slice()) {
             ([only], []) | ([], [only]) => Some(*only),
             _ => None,
@@ -325,18 +314,14 @@ impl ObservedPartition {
     }
 
     /// The member of the ISR that holds the high watermark back: the follower that has persisted the least.
-    pub(in super::super) fn slowest_in_sync(&self) -> Option<BrokerId> {
+    pub(crate) fn slowest_in_sync(&self) -> Option<BrokerId> {
         let others = self.state.isr.iter().filter(|broker| Some(**broker) != self.state.leader);
         let end = |broker: &BrokerId| self.report_of(*broker).map_or(-1, |report| report.persisted_end);
         others.copied().min_by_key(end)
     }
 
     /// The broker that blocks the partition.
-    pub(in super::super) fn waits_for(
-        &self,
-        severity: PartitionSeverity,
-        liveness: &BrokerLiveness,
-    ) -> Option<BrokerId> {
+    pub(crate) fn waits_for(&self, severity: PartitionSeverity, liveness: &BrokerLiveness) -> Option<BrokerId> {
         match severity {
             PartitionSeverity::NoLeader => self.last_complete_replica().filter(|broker| !is_up(liveness, *broker)),
             PartitionSeverity::Stalled if self.state.isr.len() < self.min_isr as usize => {
@@ -351,7 +336,7 @@ impl ObservedPartition {
     }
 
     /// What the partition adds to the totals now.
-    pub(in super::super) fn contribution(&self, now_ms: u64, liveness: &BrokerLiveness) -> PartitionContribution {
+    pub(crate) fn contribution(&self, now_ms: u64, liveness: &BrokerLiveness) -> PartitionContribution {
         let leader = self.leader(liveness);
         let is_stalled = self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
         let is_under_replicated = self.state.is_under_replicated();
@@ -395,7 +380,7 @@ impl ObservedPartition {
     }
 
     /// The lag of a replica in records, and how many of its own records it will truncate.
-    pub(in super::super) fn replica_lag(&self, broker: BrokerId) -> (u64, u64) {
+    pub(crate) fn replica_lag(&self, broker: BrokerId) -> (u64, u64) {
         let (Some(end), Some(report)) = (self.reference_end(), self.report_of(broker)) else { return (0, 0) };
         if self.state.leader == Some(broker) {
             return (0, 0);
@@ -434,7 +419,7 @@ impl ObservedPartition {
     }
 
     /// Its row in the console.
-    pub(in super::super) fn row(&self, liveness: &BrokerLiveness) -> PartitionRow {
+    pub(crate) fn row(&self, liveness: &BrokerLiveness) -> PartitionRow {
         let leader = self.leader(liveness);
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {

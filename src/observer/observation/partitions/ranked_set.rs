@@ -14,7 +14,7 @@ const CHUNK_MAX: usize = 512;
 
 /// A sorted set that finds the rank of a member, and the member at a rank, cheaply.
 #[derive(Debug, Clone)]
-pub(in super::super) struct RankedSet<K> {
+pub(crate) struct RankedSet<K> {
     /// Copies share the chunks that neither has changed.
     chunks: Vec<Arc<Vec<K>>>,
     len: usize,
@@ -44,7 +44,7 @@ impl<K: Ord> FromIterator<K> for RankedSet<K> {
 
 impl<K: Ord + Clone> RankedSet<K> {
     /// How many members there are.
-    pub(in super::super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.len
     }
 
@@ -54,7 +54,7 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// Adds a member; false if it was there.
-    pub(in super::super) fn insert(&mut self, key: K) -> bool {
+    pub(crate) fn insert(&mut self, key: K) -> bool {
         if self.chunks.is_empty() {
             self.chunks.push(Arc::new(vec![key]));
             self.len = 1;
@@ -73,7 +73,7 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// Removes a member; false if it was not there.
-    pub(in super::super) fn remove(&mut self, key: &K) -> bool {
+    pub(crate) fn remove(&mut self, key: &K) -> bool {
         let at = self.chunk_of(key);
         let Some(chunk) = self.chunks.get_mut(at) else { return false };
         let Ok(index) = chunk.binary_search(key) else { return false };
@@ -87,7 +87,7 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// Its size in memory, without what it shares with another and what its members point to.
-    pub(in super::super) fn unshared_bytes(&self, other: &RankedSet<K>) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &RankedSet<K>) -> usize {
         let mut theirs: Vec<*const Vec<K>> = other.chunks.iter().map(Arc::as_ptr).collect();
         theirs.sort();
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
@@ -95,19 +95,19 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// How many members are less than a key: its index, if it is a member.
-    pub(in super::super) fn rank(&self, key: &K) -> usize {
+    pub(crate) fn rank(&self, key: &K) -> usize {
         self.count_while(|member| member < key)
     }
 
     /// How many members from the first on satisfy a condition that holds for a prefix of them.
-    pub(in super::super) fn count_while(&self, holds: impl Fn(&K) -> bool) -> usize {
+    pub(crate) fn count_while(&self, holds: impl Fn(&K) -> bool) -> usize {
         let at = self.chunks.partition_point(|chunk| holds(chunk.last().expect("no chunk is empty")));
         let before: usize = self.chunks[..at].iter().map(|chunk| chunk.len()).sum();
         before + self.chunks.get(at).map_or(0, |chunk| chunk.partition_point(holds))
     }
 
     /// The members from an index on.
-    pub(in super::super) fn iter_from(&self, index: usize) -> impl Iterator<Item = &K> {
+    pub(crate) fn iter_from(&self, index: usize) -> impl Iterator<Item = &K> {
         let (mut at, mut skip) = (0, index);
         while let Some(chunk) = self.chunks.get(at)
             && skip >= chunk.len()

@@ -119,7 +119,7 @@ impl Listing {
 
 /// All topics of a cluster, with the sums of their partitions and their order in the console.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct ObservedTopics {
+pub(crate) struct ObservedTopics {
     known: SharedMap<Arc<str>, TopicCounters>,
     own: TopicSums,
     internal: TopicSums,
@@ -128,12 +128,12 @@ pub(in super::super) struct ObservedTopics {
     sampled_at: Option<u64>,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
-    pub(in super::super) rows_touched: usize,
+    pub(crate) rows_touched: usize,
 }
 
 impl ObservedTopics {
     /// Adds a partition to the sums of its topic, or removes it.
-    pub(in super::super) fn update(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
+    pub(crate) fn update(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
         let is_new = self.known.get(name).is_none();
         if is_new {
             self.known.insert(Arc::clone(name), TopicCounters::default());
@@ -170,7 +170,7 @@ impl ObservedTopics {
     }
 
     /// The rate of writes to a topic, and its state.
-    pub(in super::super) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
+    pub(crate) fn topic_flow(&self, name: &str, samples: usize) -> Option<PipelineTopic> {
         let topic = self.known.get(name)?;
         Some(PipelineTopic {
             records_per_s: topic.records_per_s,
@@ -181,7 +181,7 @@ impl ObservedTopics {
     }
 
     /// Removes a topic that has no partition any more.
-    pub(in super::super) fn remove_if_empty(&mut self, name: &Arc<str>) {
+    pub(crate) fn remove_if_empty(&mut self, name: &Arc<str>) {
         if self.known.get(name).is_some_and(|topic| topic.partitions == 0)
             && let Some(topic) = self.known.remove(name)
         {
@@ -192,7 +192,7 @@ impl ObservedTopics {
     }
 
     /// Samples the rates, at most once per interval.
-    pub(in super::super) fn sample(&mut self, at_ms: u64) {
+    pub(crate) fn sample(&mut self, at_ms: u64) {
         let slot = at_ms / RATE_EVERY_MS;
         if self.sampled_at == Some(slot) {
             return;
@@ -207,14 +207,14 @@ impl ObservedTopics {
     }
 
     /// Their size in memory, without the data that they share with others.
-    pub(in super::super) fn unshared_bytes(&self, other: &ObservedTopics) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &ObservedTopics) -> usize {
         let known =
             self.known.unshared_bytes(&other.known, |topic| size_of::<TopicCounters>() + topic.rates.memory_bytes());
         known + self.listing.rows.unshared_bytes(&other.listing.rows)
     }
 
     /// The requested topics.
-    pub(in super::super) fn view(
+    pub(crate) fn view(
         &mut self,
         request: &TopicsRequest,
         image: &MetadataImage,
@@ -307,7 +307,7 @@ fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<
 }
 
 /// The planned replicas of new partitions: an example, because the controller chooses the first broker at random.
-pub(in super::super) fn preview_placement(request: &PlacementRequest, image: &MetadataImage) -> PlacementView {
+pub(crate) fn preview_placement(request: &PlacementRequest, image: &MetadataImage) -> PlacementView {
     let replicas = usize::try_from(request.replicas).unwrap_or(usize::MAX);
     let mut rng = Prng::new(u64::from(request.replicas));
     let mut placer = ReplicaPlacer::new(image, &mut rng);

@@ -6,7 +6,8 @@
 //!
 //! Not here: which states are kept, and for how long (`recorder`).
 
-use super::super::{ClockReading, Observer, STRIP_EVERY_MS, groups::ObservedGroups};
+use super::super::groups::ObservedGroups;
+use super::super::{ClockReading, Observer, STRIP_EVERY_MS};
 use crate::meter::SampleRing;
 use crate::rules::RuleChecker;
 use crate::view::{AttachedStatus, Capabilities, ClockMode, ClusterView, HostInfo, Timeline, ViewRequest};
@@ -89,14 +90,14 @@ impl Observer {
     }
 
     /// An empty observer of the same cluster, which the first recorded state is compared with.
-    pub(in super::super) fn blank(&self) -> Observer {
+    pub(crate) fn blank(&self) -> Observer {
         let setup = Arc::unwrap_or_clone(Arc::clone(&self.setup));
         let blank = Observer::new(setup);
         Observer { groups: ObservedGroups::default(), ..blank }
     }
 
     /// The events in the requested window before a time.
-    pub(in super::super) fn timeline(&self, end_ms: u64, request: &ViewRequest) -> Timeline {
+    pub(crate) fn timeline(&self, end_ms: u64, request: &ViewRequest) -> Timeline {
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
         let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
         let (window_ms, columns) = (request.window_ms, request.strip_samples);
@@ -109,7 +110,7 @@ impl Observer {
     }
 
     /// A view of a past state.
-    pub(in super::super) fn view_past(&mut self, past: &mut Observer, request: &ViewRequest) -> ClusterView {
+    pub(crate) fn view_past(&mut self, past: &mut Observer, request: &ViewRequest) -> ClusterView {
         // The present counts as shown although it is not: it is drawn when the user returns to it.
         self.shown = (self.revision + self.events.revision, self.progress);
         let behind_ms = self.moment.at_ms.saturating_sub(past.moment.at_ms);
@@ -127,7 +128,7 @@ impl Observer {
     }
 
     /// Its approximate size in memory, without the data that it shares with another. The sizes of strings and small maps are estimates.
-    pub(in super::super) fn unshared_bytes(&self, other: &Observer) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &Observer) -> usize {
         let brokers: usize =
             self.brokers.values().map(|broker| broker.unshared_bytes(other.brokers.get(&broker.id))).sum();
         let brokers = brokers

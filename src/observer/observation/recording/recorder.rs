@@ -49,8 +49,8 @@ struct Frame {
 /// The recorded states of a cluster: see [`Recorder::recording`].
 #[derive(Debug)]
 pub struct Recording {
-    pub(in super::super) frames: Vec<Arc<Observer>>,
-    pub(in super::super) present: Observer,
+    pub(crate) frames: Vec<Arc<Observer>>,
+    pub(crate) present: Observer,
 }
 
 /// Records the observed state of a live cluster several times a second, within limits of time and memory.

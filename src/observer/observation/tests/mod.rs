@@ -8,9 +8,8 @@ use crate::view::{
     TopicsRequest,
 };
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::Acks;
 use kafkarium_command::predicate::{ClusterMetric, ClusterQuery as _, PartitionMetric, ReplicaList};
-use kafkarium_command::{BrokerSelector, CompletionSource as _, PartitionArg as Named, complete, parse_line};
+use kafkarium_command::{Acks, BrokerSelector, CompletionSource as _, PartitionArg, complete, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
@@ -54,7 +53,7 @@ fn orders(number: i32) -> PartitionId {
     PartitionId::new(TopicId(Uuid::from_u128(100)), number)
 }
 
-fn named(name: &str) -> Named {
+fn named(name: &str) -> PartitionArg {
     name.parse().expect("a partition")
 }
 

@@ -2,8 +2,9 @@
 
 use super::tokens::Token;
 use super::{ParseResult, ProtoParser, Syntax};
+use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::uninterpreted_option::NamePart;
-use prost_reflect::prost_types::{FieldDescriptorProto, UninterpretedOption, field_descriptor_proto::Type};
+use prost_reflect::prost_types::{FieldDescriptorProto, UninterpretedOption};
 
 /// The most levels of nested values in braces.
 const DEPTH_MAX: usize = 64;

@@ -67,7 +67,7 @@ impl HelpDialog {
         let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
         let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
         let commands = Arc::clone(&model.commands);
-        HelpDialog { sheet: model.parts(), terms, commands, search: Input::default(), scroll: 0 }
+        HelpDialog { sheet: model.spec(), terms, commands, search: Input::default(), scroll: 0 }
     }
 
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogOutcome {

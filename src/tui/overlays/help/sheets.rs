@@ -4,10 +4,10 @@ use crate::screens::{Screen, ScreenSpec, records};
 
 /// Every page, in the order of the tabs; that of records follows that of topics.
 pub const ALL: [&ScreenSpec; Screen::ALL.len() + 1] = {
-    let mut all = [&records::PARTS; Screen::ALL.len() + 1];
+    let mut all = [&records::SPEC; Screen::ALL.len() + 1];
     let (mut screen, mut place) = (0, 0);
     while screen < Screen::ALL.len() {
-        all[place] = Screen::ALL[screen].parts();
+        all[place] = Screen::ALL[screen].spec();
         place += if matches!(Screen::ALL[screen], Screen::Topics) { 2 } else { 1 };
         screen += 1;
     }

@@ -93,7 +93,7 @@ fn command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: MatchRank) -> Pal
 fn synonym_match(word: &str, synonym: SynonymTarget, rank: MatchRank) -> PaletteMatch {
     let (key, note, target) = match synonym {
         SynonymTarget::Screen(screen) => {
-            let tab = screen.parts().tab;
+            let tab = screen.spec().tab;
             (screen.digit(), format!("{}: {}", screen.name(), tab.help), MatchTarget::Screen(screen))
         }
         SynonymTarget::Lesson(name) => {

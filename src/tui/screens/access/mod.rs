@@ -14,7 +14,7 @@ use crate::keymap::{KeyTable, key};
 use crate::layout::TimelineShare;
 
 /// The name, keys and handlers of the Access screen.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Access",
     tab: key("0", "ACLs, users, quotas", |model| super::show(model, Screen::Access)),
     keys: KeyTable(keys::KEYS),

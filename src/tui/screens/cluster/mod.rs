@@ -17,7 +17,7 @@ use super::ScreenSpec;
 use crate::keymap::{KeyTable, key};
 
 /// The name, keys and handlers of the Cluster screen.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Cluster",
     tab: key("1", "the cluster", update::open),
     keys: KeyTable(keys::KEYS),

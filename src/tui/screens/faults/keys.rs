@@ -2,9 +2,8 @@
 
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
-use crate::keymap::{
-    KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, Requirement::Faults, SUSPEND, help_only, hint_only, key,
-};
+use crate::keymap::Requirement::Faults;
+use crate::keymap::{KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only, hint_only, key};
 use crate::model::Model;
 use crate::update::open_help;
 

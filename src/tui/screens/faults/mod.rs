@@ -19,7 +19,7 @@ use crate::keymap::{KeyTable, key};
 use kafkarium_observer::view::FaultsRequest;
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Faults",
     tab: key("7", "links and faults", update::open),
     keys: KeyTable(keys::KEYS),

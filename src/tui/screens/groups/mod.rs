@@ -20,7 +20,7 @@ use crate::keymap::{KeyTable, key};
 use kafkarium_observer::view::GroupsRequest;
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Groups",
     tab: key("4", "consumer groups", |model| super::show(model, Screen::Groups)),
     keys: KeyTable(keys::KEYS),

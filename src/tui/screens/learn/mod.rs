@@ -21,16 +21,16 @@ use super::{Screen, ScreenSpec, wire};
 use crate::keymap::{KeyTable, key};
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Learn",
     tab: key("9", "lessons", |model| super::show(model, Screen::Learn)).runs(&["learn"]),
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         if model.view.lesson.is_some() {
-            (model.displayed_screen().parts().request)(model, want);
+            (model.displayed_screen().spec().request)(model, want);
             // A lesson shows how its clients do.
-            (wire::PARTS.request)(model, want);
+            (wire::SPEC.request)(model, want);
         }
     },
     on_view: update::on_view,

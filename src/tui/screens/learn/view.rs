@@ -198,7 +198,7 @@ pub(super) fn draw_focused_screen(
         pen.styled_text(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
         return;
     }
-    (screen_for_focus(&lesson.focus).parts().draw)(pen, model, view, inner);
+    (screen_for_focus(&lesson.focus).spec().draw)(pen, model, view, inner);
 }
 
 /// `2 / 5  The leader dies   Who leads now? ━━━━━━───`, in the row of the headline.

@@ -21,7 +21,7 @@ use crate::model::Model;
 use kafkarium_observer::view::PartitionDetailRequest;
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Partition",
     tab: key("2", "replicas of a partition", open).runs(&["xray"]),
     keys: KeyTable(keys::KEYS),

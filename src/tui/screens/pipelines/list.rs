@@ -8,10 +8,9 @@
 //! ```
 //! Invariants: each item has one row, under the first one that it gets records from. Items without a row are counted.
 
-use super::PipelineNode;
 use super::layout::{GraphLayout, NodeSlot};
 use super::records::active_tap;
-use super::{details, records};
+use super::{PipelineNode, details, records};
 use crate::layout::FrameLayout;
 use crate::list::{VisibleRange, visible_range};
 use crate::model::Model;

@@ -24,7 +24,7 @@ use crate::layout::TimelineShare;
 const SAMPLES: usize = 16;
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Pipelines",
     tab: key("8", "pipelines", |model| super::show(model, Screen::Pipelines)),
     keys: KeyTable(keys::KEYS),

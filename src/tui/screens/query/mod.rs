@@ -15,9 +15,9 @@ use super::ScreenSpec;
 use crate::keymap::KeyTable;
 
 /// The parts of a screen; it has no tab of its own.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "SQL",
-    tab: super::Screen::Topics.parts().tab,
+    tab: super::Screen::Topics.spec().tab,
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
     on_cluster_change: |model| model.query = None,

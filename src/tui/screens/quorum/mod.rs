@@ -15,7 +15,7 @@ use super::ScreenSpec;
 use crate::keymap::{KeyTable, key};
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Quorum",
     tab: key("6", "the metadata quorum", update::open),
     keys: KeyTable(keys::KEYS),

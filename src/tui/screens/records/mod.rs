@@ -16,9 +16,9 @@ use super::ScreenSpec;
 use crate::keymap::KeyTable;
 
 /// The parts of a screen; it has no tab of its own.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Records",
-    tab: super::Screen::Topics.parts().tab,
+    tab: super::Screen::Topics.spec().tab,
     keys: KeyTable(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| want.partition = model.messages.as_ref().and_then(RecordsScreen::current_partition),

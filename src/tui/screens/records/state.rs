@@ -8,10 +8,9 @@
 use crate::list::ListState;
 use crate::numbers::{format_clock, format_offset, format_span};
 use crate::widgets::json::JsonLine;
-use kafkarium_command::DisplayRecord;
-use kafkarium_command::record_filter as query;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
+use kafkarium_command::{DisplayRecord, record_filter as query};
 use kafkarium_observer::view::{ClusterView, PartitionName, ReadRequest, TailBatch, TailStart};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -13,7 +13,7 @@ use crate::keymap::{KeyTable, key};
 use kafkarium_observer::view::TopicsRequest;
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
     tab: key("5", "topics and their settings", |model| super::show(model, Screen::Topics)),
     keys: KeyTable(keys::KEYS),

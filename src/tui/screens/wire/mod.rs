@@ -16,7 +16,7 @@ use crate::keymap::{KeyTable, key};
 use kafkarium_observer::view::WireRequest;
 
 /// What the screen brings.
-pub const PARTS: ScreenSpec = ScreenSpec {
+pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Wire",
     tab: key("3", "messages between brokers", |model| super::show(model, Screen::Wire)),
     keys: KeyTable(keys::KEYS),

@@ -84,15 +84,15 @@ struct ObservedGroup {
 
 /// The facts that explain the state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in super::super) struct GroupStatus {
-    pub(in super::super) state: GroupState,
-    pub(in super::super) coordinator: BrokerId,
-    pub(in super::super) since_ms: u64,
-    pub(in super::super) rebalancing: Option<EventId>,
+pub(crate) struct GroupStatus {
+    pub(crate) state: GroupState,
+    pub(crate) coordinator: BrokerId,
+    pub(crate) since_ms: u64,
+    pub(crate) rebalancing: Option<EventId>,
 }
 
 /// The data that groups need from partitions and coordinators.
-pub(in super::super) trait GroupContext {
+pub(crate) trait GroupContext {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
@@ -109,7 +109,7 @@ pub(in super::super) trait GroupContext {
 
 /// The consumer groups of a cluster, assembled from the snapshots of their coordinators.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(in super::super) struct ObservedGroups {
+pub(crate) struct ObservedGroups {
     #[serde(with = "crate::once::values")]
     known: BTreeMap<Arc<str>, Arc<ObservedGroup>>,
     /// When their coordinators last reported them.
@@ -169,13 +169,13 @@ pub fn group_stats(
 
 impl ObservedGroups {
     /// A copy without the data that only the next report needs.
-    pub(in super::super) fn clone_for_recording(&self) -> ObservedGroups {
+    pub(crate) fn clone_for_recording(&self) -> ObservedGroups {
         let (known, rebalancing) = (self.known.clone(), self.rebalancing.clone());
         ObservedGroups { known, rebalancing, reported_at: BTreeMap::new() }
     }
 
     /// Their size in memory, without the data that they share with others.
-    pub(in super::super) fn unshared_bytes(&self, other: &ObservedGroups) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &ObservedGroups) -> usize {
         let is_own = |(name, known): &(&Arc<str>, &Arc<ObservedGroup>)| {
             !other.known.get(*name).is_some_and(|other| Arc::ptr_eq(other, known))
         };
@@ -184,7 +184,7 @@ impl ObservedGroups {
     }
 
     /// Takes in a coordinator's report of its groups: of all, or of those in `requested`.
-    pub(in super::super) fn apply_snapshots(
+    pub(crate) fn apply_snapshots(
         &mut self,
         broker: BrokerId,
         at_ms: u64,
@@ -229,7 +229,7 @@ impl ObservedGroups {
     }
 
     /// The window of rows, and one group in detail. Other groups cost only a comparison.
-    pub(in super::super) fn view(&self, request: &GroupsRequest, context: &dyn GroupContext) -> GroupsView {
+    pub(crate) fn view(&self, request: &GroupsRequest, context: &dyn GroupContext) -> GroupsView {
         let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
             Some(pattern) => (true, pattern),
             None => (false, &request.filter[..]),
@@ -258,17 +258,17 @@ impl ObservedGroups {
     }
 
     /// The group that has made no progress for longest.
-    pub(in super::super) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupContext) -> Option<StuckGroup> {
+    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupContext) -> Option<StuckGroup> {
         let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
         stuck.filter_map(|known| known.detail(1, context).stuck(now_ms)).max_by_key(|stuck| stuck.stalled_ms)
     }
 
-    pub(in super::super) fn detail(&self, name: &str, context: &dyn GroupContext) -> Option<GroupDetail> {
+    pub(crate) fn detail(&self, name: &str, context: &dyn GroupContext) -> Option<GroupDetail> {
         Some(self.known.get(name)?.detail(1, context))
     }
 
     /// At most `limit` groups that have committed an offset in a partition, by name.
-    pub(in super::super) fn readers_of(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
+    pub(crate) fn readers_of(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
         let committed =
             |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
         let readers = self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)));
@@ -277,11 +277,7 @@ impl ObservedGroups {
 
     /// The groups that have committed an offset for a topic or read it: their names, numbers of members and lags there. Groups with members come
     /// first.
-    pub(in super::super) fn groups_using(
-        &self,
-        topic: &str,
-        context: &dyn GroupContext,
-    ) -> Vec<(Arc<str>, usize, u64)> {
+    pub(crate) fn groups_using(&self, topic: &str, context: &dyn GroupContext) -> Vec<(Arc<str>, usize, u64)> {
         let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
             let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
             let committed = known.snapshot.offsets.get(topic);
@@ -300,15 +296,12 @@ impl ObservedGroups {
     }
 
     /// The committed offsets of a group, by topic and partition.
-    pub(in super::super) fn committed_offsets(
-        &self,
-        name: &str,
-    ) -> Option<&BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>> {
+    pub(crate) fn committed_offsets(&self, name: &str) -> Option<&BTreeMap<Arc<str>, BTreeMap<i32, CommittedOffset>>> {
         Some(&self.known.get(name)?.snapshot.offsets)
     }
 
     /// The data about groups that pipelines need.
-    pub(in super::super) fn pipeline_inputs(&self, context: &dyn GroupContext) -> Vec<GroupInput> {
+    pub(crate) fn pipeline_inputs(&self, context: &dyn GroupContext) -> Vec<GroupInput> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
             let mut input = GroupInput::from_snapshot(&known.snapshot, high_watermark);
@@ -321,16 +314,16 @@ impl ObservedGroups {
     }
 
     /// How many groups are known.
-    pub(in super::super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.known.len()
     }
 
     /// The names of at most `limit` groups.
-    pub(in super::super) fn names(&self, limit: usize) -> Vec<Arc<str>> {
+    pub(crate) fn names(&self, limit: usize) -> Vec<Arc<str>> {
         self.known.keys().take(limit).cloned().collect()
     }
 
-    pub(in super::super) fn record_rebalance_event(&mut self, group: &str, event: EventId) {
+    pub(crate) fn record_rebalance_event(&mut self, group: &str, event: EventId) {
         self.rebalancing.insert(Arc::from(group), event);
         if self.rebalancing.len() > self.known.len() + EARLY_MAX {
             self.rebalancing.retain(|group, _| self.known.contains_key(group));
@@ -339,7 +332,7 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(in super::super) fn status(&self, group: &str, context: &dyn GroupContext) -> Option<GroupStatus> {
+    pub(crate) fn status(&self, group: &str, context: &dyn GroupContext) -> Option<GroupStatus> {
         let known = self.known.get(group)?;
         Some(GroupStatus {
             state: known.current_state(context),
@@ -350,7 +343,7 @@ impl ObservedGroups {
     }
 
     /// The facts about a group for predicates.
-    pub(in super::super) fn stats(
+    pub(crate) fn stats(
         &self,
         name: &str,
         context: &dyn GroupContext,
@@ -361,10 +354,7 @@ impl ObservedGroups {
     }
 
     /// The groups with this prefix, and their states.
-    pub(in super::super) fn starting_with<'a>(
-        &'a self,
-        start: &'a str,
-    ) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
+    pub(crate) fn starting_with<'a>(&'a self, start: &'a str) -> impl Iterator<Item = (&'a Arc<str>, GroupState)> {
         self.known.iter().filter(move |(name, _)| name.starts_with(start)).map(|(name, known)| (name, known.state))
     }
 }
